@@ -117,7 +117,7 @@ test: shared binary bin/testreport ## run the unit tests, the simulation, and th
 # Two packages run at a time, the slowest first. Those of E2E_ALONE depend on real time, so they run
 # afterwards, without other servers beside them.
 E2E_FIRST = $(addprefix ./e2e/,backup migration docs cli storage/damage storage/rebalance iam/ldap)
-E2E_ALONE = ./e2e/storage/space ./e2e/cluster ./e2e/s3 ./e2e/faults ./internal/rpc ./internal/rpc/raftnet
+E2E_ALONE = ./e2e/storage/space ./e2e/cluster ./e2e/s3 ./e2e/faults ./internal/cluster/rpc ./internal/cluster/rpc/raftnet
 E2E_OTHER = $$(printf '%s\n' $(E2E_PACKAGES) | grep -vxF $(addprefix -e ,$(E2E_FIRST) $(E2E_ALONE)))
 # Tests without a tag are left to `make test`.
 E2E_NAMES = $$($(E2E_FILES) | xargs sed -En 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' | sort -u | paste -sd '|' -)
@@ -134,8 +134,8 @@ bin/testreport: $(wildcard internal/tools/testreport/*.go)
 # the data, so property tests try a fifth of their cases (-short), and the tests of RACE_SKIP, which
 # sweep large tables or fill disks, are left out. `make race RACE=` runs everything.
 RACE ?= -short
-RACE_CORE  = ./e2e/s3 ./gateway/payload ./coordinator/consensus ./volume/store ./coordinator ./internal/rpc ./internal/rpc/raftnet \
-	./internal/rpc/share ./internal/disks ./internal/metaclient ./gateway/objects ./gateway/door
+RACE_CORE  = ./e2e/s3 ./gateway/payload ./coordinator/consensus ./volume/store ./coordinator ./internal/cluster/rpc ./internal/cluster/rpc/raftnet \
+	./internal/cluster/rpc/coalesce ./internal/node/disks ./internal/cluster/metaclient ./gateway/objects ./gateway/server/httpserver
 RACE_SKIP  = ABadSectorLosesNothingUnnoticed ChurnOnNearlyFullDisk CrashInALongGroup CrashScripted DefaultBallastSufficesAtEverySize \
 	EncryptedMultipartUploads EveryFailedOperationKeepsAcknowledgedBlobs EverySubsetOfLostPieces FullDiskReclaimsDeletedInlineData \
 	ListPartsHasAllPartsUnderTheNameMinIO LogScalesWithDiskAndLoad LogSurvivesPowerCutsAtEveryOperation \
@@ -220,7 +220,7 @@ proto: ## regenerate the Go code of proto/*.proto
 docs: ## regenerate the reference pages in docs/reference from the code
 	$(GO) run ./cmd/internal/reference docs/reference
 
-CONSOLE = gateway/internal/console
+CONSOLE = gateway/api/console
 console: ## bundle the web console's source into its committed dist directory; needs Node.js 26
 	cd $(CONSOLE)/src && npm ci --no-audit --no-fund --loglevel=error && npm run --silent check && npm run --silent build
 

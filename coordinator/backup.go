@@ -8,14 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/coordinator/consensus"
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -30,7 +30,7 @@ func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
 func backupWriter(ctx context.Context, w io.Writer, made time.Time) func(consensus.Checkpointed, io.Reader) error {
 	const op = "coordinator.Backup"
 	return func(at consensus.Checkpointed, tar io.Reader) error {
-		out, err := backup.NewWriter(w, backupHeader(at, made))
+		out, err := backupfile.NewWriter(w, backupHeader(at, made))
 		if err != nil {
 			return errs.Wrap(op, err)
 		}
@@ -43,17 +43,17 @@ func backupWriter(ctx context.Context, w io.Writer, made time.Time) func(consens
 
 // Salvage writes the contents of a stopped coordinator's directory, including its whole log, to w
 // as a backup. See consensus.Export.
-func Salvage(fs vfs.FS, dir string, w io.Writer) (backup.Header, error) {
+func Salvage(fs vfs.FS, dir string, w io.Writer) (backupfile.Header, error) {
 	h, _, err := SalvageDamaged(fs, dir, w)
 	return h, err
 }
 
 // SalvageDamaged is like Salvage, but also describes the data that could not be read.
-func SalvageDamaged(fs vfs.FS, dir string, w io.Writer) (h backup.Header, loss *consensus.Loss, err error) {
+func SalvageDamaged(fs vfs.FS, dir string, w io.Writer) (h backupfile.Header, loss *consensus.Loss, err error) {
 	const op = "coordinator.Salvage"
 	err = consensus.Export(fs, dir, func(at consensus.Checkpointed, written time.Time, tar io.Reader) error {
 		h, loss = backupHeader(at, written), at.Loss
-		out, err := backup.NewWriter(w, h)
+		out, err := backupfile.NewWriter(w, h)
 		if err != nil {
 			return errs.Wrap(op, err)
 		}
@@ -78,13 +78,13 @@ func (r ctxReader) Read(p []byte) (int, error) {
 	return r.r.Read(p)
 }
 
-func backupHeader(at consensus.Checkpointed, now time.Time) backup.Header {
+func backupHeader(at consensus.Checkpointed, now time.Time) backupfile.Header {
 	version, _ := buildinfo.Get()
 	l := at.Layout
-	h := backup.Header{
+	h := backupfile.Header{
 		Made: now.UTC(), Version: version, Cluster: hex.EncodeToString(l.GetCluster().GetId()), Index: at.Index, Term: at.Term,
 		Epoch: l.GetCluster().GetEpoch(), Level: l.GetCluster().GetLevel(), Store: kv.Format, Fsync: l.GetCluster().GetFsync(),
-		Objects: at.Stats.GetObjects(), Bytes: at.Stats.GetBytes(), Buckets: at.Stats.GetBuckets(), Volumes: []backup.Volume{},
+		Objects: at.Stats.GetObjects(), Bytes: at.Stats.GetBytes(), Buckets: at.Stats.GetBuckets(), Volumes: []backupfile.Volume{},
 		Outer: outerHeader(at.Outer), Size: at.Size,
 	}
 	if len(l.GetPools()) > 0 {
@@ -94,14 +94,14 @@ func backupHeader(at consensus.Checkpointed, now time.Time) backup.Header {
 		if v.State == meta.VolumeRemoved {
 			continue
 		}
-		h.Volumes = append(h.Volumes, backup.Volume{Number: v.Number, ID: hex.EncodeToString(v.Id), Node: v.Node})
+		h.Volumes = append(h.Volumes, backupfile.Volume{Number: v.Number, ID: hex.EncodeToString(v.Id), Node: v.Node})
 	}
 	return h
 }
 
 // Restored describes the cluster that Restore has created from a backup.
 type Restored struct {
-	backup.Header
+	backupfile.Header
 	NewCluster string // ID of the new cluster, in hex
 	NewEpoch   uint64
 	Revived    meta.Revived
@@ -115,7 +115,7 @@ type Restored struct {
 // the backup is truncated or damaged.
 func Restore(fs vfs.FS, dir string, r io.Reader, lost ...uint32) (*Restored, error) {
 	const op = "coordinator.Restore"
-	in, err := backup.NewReader(r)
+	in, err := backupfile.NewReader(r)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
@@ -138,7 +138,7 @@ func Restore(fs vfs.FS, dir string, r io.Reader, lost ...uint32) (*Restored, err
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	in.Header.Volumes = slices.DeleteFunc(in.Header.Volumes, func(v backup.Volume) bool { return slices.Contains(lost, v.Number) })
+	in.Header.Volumes = slices.DeleteFunc(in.Header.Volumes, func(v backupfile.Volume) bool { return slices.Contains(lost, v.Number) })
 	return &Restored{
 		Header: in.Header, NewCluster: hex.EncodeToString(id), NewEpoch: at.Layout.GetCluster().GetEpoch(),
 		Revived: revived, FolderBuckets: inFolder,

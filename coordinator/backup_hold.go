@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"minikv/coordinator/internal/spaceplan"
+	"minikv/coordinator/spaceplan"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"google.golang.org/protobuf/proto"
 
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -15,16 +15,16 @@ const headerKeysBytesMax = 256 << 10
 
 // outerHeader returns the part of a backup's header that shows which external keys the backup
 // needs, or nil if it needs none.
-func outerHeader(o meta.Outer) *backup.Outer {
+func outerHeader(o meta.Outer) *backupfile.Outer {
 	if len(o.Ring)+len(o.Vault) == 0 {
 		return nil
 	}
-	return &backup.Outer{Ring: marshalKeyRows(o.Ring), Vault: marshalKeyRows(o.Vault)}
+	return &backupfile.Outer{Ring: marshalKeyRows(o.Ring), Vault: marshalKeyRows(o.Vault)}
 }
 
 // OuterKeys returns the encrypted keys in a backup's header: those of the key ring, and data keys
 // that Vault has encrypted. Decrypting them needs secrets that are not in the backup.
-func OuterKeys(h backup.Header) (ring []*metapb.RingRow, vault []*metapb.DataKeyRow, err error) {
+func OuterKeys(h backupfile.Header) (ring []*metapb.RingRow, vault []*metapb.DataKeyRow, err error) {
 	const op = "coordinator.OuterKeys"
 	if h.Outer == nil {
 		return nil, nil, nil

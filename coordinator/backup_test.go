@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"minikv/coordinator"
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
@@ -137,9 +137,9 @@ func TestGoldenBackup(t *testing.T) {
 	c := open(t, testConfig(t, fs, "/r"))
 	createBucket(t, connect(t, c), "new")
 
-	for _, h := range []backup.Header{{Version: "99.0", Store: kv.Format + 1}, {Version: "99.0", Level: meta.Level + 1}} {
+	for _, h := range []backupfile.Header{{Version: "99.0", Store: kv.Format + 1}, {Version: "99.0", Level: meta.Level + 1}} {
 		var newer bytes.Buffer
-		w, err := backup.NewWriter(&newer, h)
+		w, err := backupfile.NewWriter(&newer, h)
 		must(t, err)
 		must(t, w.Close())
 		_, err = coordinator.Restore(fs, "/newer", &newer)

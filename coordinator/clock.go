@@ -11,8 +11,8 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
+	"minikv/internal/cluster/leadership"
 	"minikv/internal/errs"
-	"minikv/internal/leadership"
 	"minikv/proto/metapb"
 )
 

@@ -11,7 +11,7 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
-	"minikv/internal/metaclient"
+	"minikv/internal/cluster/metaclient"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )

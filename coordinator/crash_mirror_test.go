@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"minikv/coordinator/consensus"
-	"minikv/internal/disks"
-	"minikv/internal/testenv"
+	"minikv/internal/node/disks"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"minikv/coordinator"
 	"minikv/coordinator/meta"
-	"minikv/internal/disks"
-	"minikv/internal/metaclient"
-	"minikv/internal/testenv"
+	"minikv/internal/cluster/metaclient"
+	"minikv/internal/node/disks"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )

@@ -5,7 +5,7 @@
 //
 // The main types are [Coordinator], which [Open] creates from a [Config], and [Topology], which
 // holds the leader's view of volumes and shards. Begin with Open and [Coordinator.Propose] in
-// coordinator.go. Then read duties.go, which lists the leader's background tasks, and
+// coordinator.go. Then read duty.go, which lists the leader's background tasks, and
 // [Coordinator.Join] in members.go, which handles heartbeats.
 //
 // # Invariants

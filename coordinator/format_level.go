@@ -12,11 +12,11 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/consensus"
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
 	"minikv/coordinator/upkeep"
+	"minikv/internal/cluster/leadership"
 	"minikv/internal/errs"
-	"minikv/internal/leadership"
 	"minikv/internal/object"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
@@ -249,7 +249,7 @@ func (c *Coordinator) isRaiseDue(ctx context.Context) bool {
 // Nodes of the previous release ask for none.
 func holdsLevel(n *coordpb.KnownNode) bool {
 	wait := n.Info.GetRaiseAfterMs()
-	return n.SilentMs >= register.NodeUp.Milliseconds() || wait == 0 || n.Info.GetUptimeMs() < wait
+	return n.SilentMs >= liveness.NodeUp.Milliseconds() || wait == 0 || n.Info.GetUptimeMs() < wait
 }
 
 // checkNodeLevel refuses the heartbeat of a node whose release lacks the store's format level. Its

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"minikv/coordinator/consensus"
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/coordinator/rebalance"
-	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -147,7 +147,7 @@ func (c *Coordinator) checkNoFormerMember() error {
 	if len(nodes) == 0 {
 		return nil
 	}
-	return errs.E("coordinator.found", errs.Unavailable, "%s", register.FormerMembersText(nodes))
+	return errs.E("coordinator.found", errs.Unavailable, "%s", liveness.FormerMembersText(nodes))
 }
 
 // checkNoOtherGroup refuses to found a cluster while some node has a coordinator of another Raft

@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/consensus"
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/redundancy"
-	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/coordpb"
@@ -36,7 +36,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	if len(r.Volumes) > nodeVolumesMax {
 		return nil, errs.E(op, errs.Invalid, "node %s has %d volumes; at most %d", r.Node, len(r.Volumes), nodeVolumesMax)
 	}
-	if err := register.Check(r); err != nil {
+	if err := liveness.Check(r); err != nil {
 		return nil, err
 	}
 	if err := c.checkNodeLevel(r); err != nil {
@@ -69,7 +69,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	c.registry.Volumes.Heard(r, c.cfg.Clock.Now())
 
 	// The reply gives the node the leader's view of the cluster.
-	reply.Differences = register.DifferencesOf(c.registry.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
+	reply.Differences = liveness.DifferencesOf(c.registry.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
 	reply.Predecessors, reply.Slow = predecessors(l, r), c.slowVolumes()
 	reply.Away, reply.Full = c.unfitForStripes(l)
 	reply.Outlook = c.outlookFor(r, reply.Full)

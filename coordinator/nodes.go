@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/consensus"
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -62,7 +62,7 @@ func (c *Coordinator) watchSettings() {
 	begun, over := c.registry.Nodes.Changes(c.registry.Nodes.Differences(c.cfg.Clock.Now()))
 	for _, d := range begun {
 		c.cfg.Log.Warn("a setting that must be the same differs between nodes",
-			zap.String("setting", d.Setting), zap.Strings("nodes", register.GroupTexts(d)))
+			zap.String("setting", d.Setting), zap.Strings("nodes", liveness.GroupTexts(d)))
 	}
 	for _, setting := range over {
 		c.cfg.Log.Info("a setting is the same on all nodes again", zap.String("setting", setting))
@@ -116,7 +116,7 @@ func predecessors(l *metapb.Layout, r *coordpb.JoinRequest) (numbers []uint32) {
 }
 
 // admitProcess records the process that sent a heartbeat, and logs if two processes have the same
-// coordinator or volume. See register.Processes.Heard for the results.
+// coordinator or volume. See liveness.Processes.Heard for the results.
 func (c *Coordinator) admitProcess(r *coordpb.JoinRequest) (copied string, end bool) {
 	copied, end, begun := c.registry.Processes.Heard(r, c.cfg.Clock.Now())
 	if begun != nil {

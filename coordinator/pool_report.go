@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/redundancy"
-	"minikv/coordinator/register"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -39,7 +39,7 @@ func (c *Coordinator) heardFacts(ctx context.Context, self *coordpb.KnownNode) (
 	}
 	for _, m := range members {
 		isHeard := func(k *coordpb.KnownNode) bool {
-			return k.Info.GetCoordinator() == m.ID && k.SilentMs < register.NodeUp.Milliseconds()
+			return k.Info.GetCoordinator() == m.ID && k.SilentMs < liveness.NodeUp.Milliseconds()
 		}
 		f.Members = append(f.Members, redundancy.Member{ID: m.ID, Voter: m.Voter, Up: m.ID == c.ID() || slices.ContainsFunc(f.Nodes, isHeard)})
 	}
@@ -63,7 +63,7 @@ func (c *Coordinator) UsableBytes(l *metapb.Layout, pool uint32) uint64 {
 	for _, v := range c.volumeStatuses(l, nil) {
 		number := v.Row.Number
 		up := v.Health == Up && v.Row.State != meta.VolumeRemoved
-		if d := register.DiskOf(v.Last); d.Full || leaderFull || onlyVolumeFull {
+		if d := liveness.DiskOf(v.Last); d.Full || leaderFull || onlyVolumeFull {
 			free[number] = 0
 		} else if d.Size > 0 && up {
 			free[number] = d.Free - d.Reserve

@@ -10,11 +10,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/coordinator/consensus"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
-	"minikv/internal/space"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/storage/space"
 )
 
 const (
@@ -129,7 +129,7 @@ func (c *Coordinator) fetchState() consensus.Fetch {
 			err = errors.Join(err, r.Close()) // unblocks the sender
 			<-sent
 		}()
-		in, err := backup.NewReader(r)
+		in, err := backupfile.NewReader(r)
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -32,7 +32,7 @@ func (c *Coordinator) scrubRegularly(ctx context.Context, isNew bool) {
 		c.saveLastScrub(c.cfg.Clock.Now())
 	}
 	last := c.loadLastScrub()
-	backoff := pace.Backoff{First: scrubFirst, Max: time.Hour}
+	backoff := throttle.Backoff{First: scrubFirst, Max: time.Hour}
 	failures := 0
 	for failures > 0 || c.awaitScrub(ctx, last) {
 		last = c.cfg.Clock.Now()
@@ -71,7 +71,7 @@ func (c *Coordinator) awaitScrub(ctx context.Context, last time.Time) bool {
 		case <-ctx.Done():
 			return false
 		}
-		wait = pace.UntilDue(c.cfg.Clock.Now(), last, c.cfg.ScrubInterval)
+		wait = throttle.UntilDue(c.cfg.Clock.Now(), last, c.cfg.ScrubInterval)
 		if wait == 0 || len(c.Damage().Findings) > 0 {
 			return true
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 )
 
 // Accounts holds root and the other users from the configuration, as opposed to the IAM users in

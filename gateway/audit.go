@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/audit"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
+	"minikv/gateway/server/audit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

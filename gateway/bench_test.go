@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"minikv/gateway/door"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
+	"minikv/gateway/server/httpserver"
 	"minikv/proto/metapb"
 	"minikv/sigv4"
 )
@@ -56,16 +56,16 @@ func benchServer(b *testing.B) http.Handler {
 	return g.S3()
 }
 
-// guardedContext returns a context like that of a request on a connection from door.Guard.
+// guardedContext returns a context like that of a request on a connection from httpserver.Guard.
 func guardedContext(b *testing.B) context.Context {
 	b.Helper()
 	l := newPipeListener()
 	go func() { _, _ = l.dial() }()
-	c, err := door.Guard(l, nil, 0).Accept()
+	c, err := httpserver.Guard(l, nil, 0).Accept()
 	if err != nil {
 		b.Fatal(err)
 	}
-	return door.ConnContext(context.Background(), c)
+	return httpserver.ConnContext(context.Background(), c)
 }
 
 func benchRequest(b *testing.B, s http.Handler, method, target string, body []byte, want int) {

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"time"
 
-	"minikv/gateway/door"
-	"minikv/gateway/internal/console"
+	"minikv/gateway/api/console"
+	"minikv/gateway/server/httpserver"
 )
 
 // ConsoleOptions configure the web console. The zero value serves it at /console/ on the REST port.
@@ -38,7 +38,7 @@ type ConsoleOIDC struct {
 }
 
 // newConsole builds the console, which shares the metrics of the REST port.
-func (g *Gateway) newConsole(meter *door.Meter) *console.Server {
+func (g *Gateway) newConsole(meter *httpserver.Meter) *console.Server {
 	opt, own := &g.opt, g.opt.Console
 	address := func(l net.Listener) net.Addr {
 		if l == nil {

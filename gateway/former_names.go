@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )

@@ -13,25 +13,25 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"minikv/gateway/accesslog"
-	"minikv/gateway/admin"
-	"minikv/gateway/callers"
+	"minikv/gateway/api/adminapi"
+	"minikv/gateway/api/console"
+	"minikv/gateway/api/rest"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/oidc"
+	"minikv/gateway/events/feed"
+	"minikv/gateway/events/notify"
 	"minikv/gateway/identity"
-	"minikv/gateway/internal/console"
-	"minikv/gateway/internal/convert"
-	"minikv/gateway/internal/feed"
-	"minikv/gateway/internal/notify"
-	"minikv/gateway/internal/replication"
-	"minikv/gateway/internal/watch"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
-	"minikv/gateway/oidc"
+	"minikv/gateway/objects/convert"
 	"minikv/gateway/origin"
-	"minikv/gateway/rest"
+	"minikv/gateway/replication"
+	"minikv/gateway/server/accesslog"
+	"minikv/gateway/server/watch"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Gateway is a running gateway: the S3 and REST servers, the components behind them and the
@@ -43,7 +43,7 @@ type Gateway struct {
 	Origins    *origin.Store
 	Ring       *keyring.Ring
 	Keys       *kms.Keys
-	Callers    *callers.Callers
+	Callers    *credcache.Callers
 	Identities *identity.Directory
 	AccessLogs *accesslog.Log
 
@@ -70,7 +70,7 @@ type Gateway struct {
 	closers   []func() // in the order of opening; Close runs them in reverse
 	closeOnce sync.Once
 
-	settingsMu    pace.Mutex // serializes the changes of the store's settings
+	settingsMu    throttle.Mutex // serializes the changes of the store's settings
 	provisioner   atomic.Pointer[Provisioner]
 	soundPolicies sync.Map // the revision of each bucket whose policy has no ignored restriction
 
@@ -92,7 +92,7 @@ func Open(ctx context.Context, opt Options) (*Gateway, error) {
 		opt.Now = time.Now
 	}
 	g := &Gateway{opt: opt, log: cmp.Or(opt.Log, zap.NewNop()), failed: make(chan error, 3)}
-	g.Callers = callers.New(opt.Accounts.directory)
+	g.Callers = credcache.New(opt.Accounts.directory)
 	g.Callers.LocalSecret = opt.LocalSecret
 	if err := g.open(ctx); err != nil {
 		g.Close()
@@ -111,7 +111,7 @@ func (g *Gateway) open(ctx context.Context) error {
 		return err
 	}
 	if g.operations = backend.Operations; g.operations != nil {
-		g.rest.Admin(admin.New(backend.Operations))
+		g.rest.Admin(adminapi.New(backend.Operations))
 	}
 	meta, err := backend.Metadata(ctx)
 	if err != nil {

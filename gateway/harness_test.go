@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/sigv4"
 )
 

@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"minikv/gateway/identity"
+	"minikv/gateway/takeover"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -81,8 +82,8 @@ func (g *Gateway) ignoredInBucket(ctx context.Context, row *metapb.BucketRow) (m
 		if ignored != nil {
 			return ignored.Message, nil
 		}
-		if isNarrowed, err := g.hasNarrowedDeny(ctx, rules.Policy.Text()); isNarrowed || err != nil {
-			return narrowedDeny, err
+		if isNarrowed, err := g.takeover().HasNarrowedDeny(ctx, rules.Policy.Text()); isNarrowed || err != nil {
+			return takeover.NarrowedDeny, err
 		}
 	}
 	g.soundPolicies.Store(row.Name, row.Revision)

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"minikv/gateway/door"
-	"minikv/gateway/internal/minioapi"
-	"minikv/gateway/internal/s3port"
+	"minikv/gateway/api/minioapi"
+	"minikv/gateway/server/httpserver"
+	"minikv/gateway/server/s3port"
 )
 
 // lobbyHoldMax is how long a request waits for the store to open before it gets 503. That covers an
@@ -34,7 +34,7 @@ func (g *Gateway) serveLobby() {
 	}
 	l.port = s3port.New(cfg, []s3port.Protocol{s3port.Malformed, minioapi.WaitingForCluster})
 	g.lobby = l
-	g.accept(l.port.Door.Serve, door.Guard(opt.S3, opt.TLS, cfg.IdleTimeout))
+	g.accept(l.port.Door.Serve, httpserver.Guard(opt.S3, opt.TLS, cfg.IdleTimeout))
 }
 
 // open ends the wait of all requests. Calls after the first do nothing.

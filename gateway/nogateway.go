@@ -3,8 +3,8 @@ package gateway
 import (
 	"context"
 
+	"minikv/gateway/api/rest"
 	"minikv/gateway/objects"
-	"minikv/gateway/rest"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )

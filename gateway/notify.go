@@ -3,9 +3,9 @@ package gateway
 import (
 	"context"
 
-	"minikv/gateway/internal/notify"
+	"minikv/gateway/events/notify"
 	"minikv/gateway/metadata"
-	"minikv/internal/notifyconfig"
+	"minikv/internal/config/notifyconfig"
 	"minikv/internal/ops"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"minikv/gateway/internal/adminops"
+	"minikv/gateway/api/adminops"
 	"minikv/internal/ops"
 )
 
@@ -22,7 +22,7 @@ func (g *Gateway) objectOperations() *adminops.Operations {
 // or later.
 func (g *Gateway) Operations() []ops.Handler {
 	return slices.Concat(g.objectOperations().Handlers(), g.replication.Operations(), g.converter.Operations(), g.settingsOperations(),
-		[]ops.Handler{ops.Handle(ops.OriginLosses, g.takeoverLosses), ops.Handle(ops.OriginUpdate, g.updateFromFolder)})
+		g.takeover().Operations())
 }
 
 // AddStatusNotes adds the gateway's notes, such as refused access log deliveries, to the response
@@ -32,7 +32,7 @@ func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	st.Notes = append(st.Notes, g.AccessLogs.Refusals()...)
 	st.Notes = append(st.Notes, g.converter.Notes()...)
 	g.objectOperations().AddNotes(ctx, st)
-	g.noteTakeoverLosses(ctx, st)
+	g.takeover().AddProblems(ctx, st)
 	g.noteHiddenPolicies(ctx, st)
 	g.reportIgnoredRestrictions(ctx, st)
 	if p := g.provisioner.Load(); p != nil {

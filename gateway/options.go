@@ -11,17 +11,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"minikv/gateway/audit"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
 	"minikv/gateway/payload"
-	"minikv/gateway/rates"
-	"minikv/internal/ldap"
-	"minikv/internal/monitor"
-	"minikv/internal/notifyconfig"
+	"minikv/gateway/ratelimit"
+	"minikv/gateway/server/audit"
+	"minikv/gateway/takeover"
+	"minikv/internal/client/ldap"
+	"minikv/internal/config/notifyconfig"
 	"minikv/internal/object"
 	"minikv/internal/ops"
+	"minikv/internal/telemetry/monitor"
 	"minikv/proto/metapb"
 )
 
@@ -78,7 +79,7 @@ type Options struct {
 	AsMinIO       bool
 	MinIOSettings MinIOSettings
 	// MinIOFolder, if set, is taken over before any client is served.
-	MinIOFolder *MinIOFolder
+	MinIOFolder *takeover.Folder
 	// StatusNotes are added to each status.
 	StatusNotes []string
 	// IgnoredRestrictions describes settings of MinIO that have no effect. They degrade each status.
@@ -132,7 +133,7 @@ type Options struct {
 
 	Log     *zap.Logger          // may be nil
 	Metrics *prometheus.Registry // receives the gateway's metrics; served at /metrics; may be nil
-	Rates   *rates.Limits        // may be nil
+	Rates   *ratelimit.Limits    // may be nil
 	Audit   *audit.Log           // may be nil; the caller closes it, after the Gateway
 	// Requests observes all requests, for the metrics history and live streams. It may be nil.
 	Requests *monitor.Requests

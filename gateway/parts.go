@@ -9,21 +9,21 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"minikv/gateway/accesslog"
-	"minikv/gateway/door"
+	"minikv/gateway/auth/oidc"
+	"minikv/gateway/events/feed"
 	"minikv/gateway/identity"
-	"minikv/gateway/internal/convert"
-	"minikv/gateway/internal/feed"
-	"minikv/gateway/internal/replication"
-	"minikv/gateway/internal/watch"
-	"minikv/gateway/internal/worker"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
-	"minikv/gateway/oidc"
+	"minikv/gateway/objects/convert"
 	"minikv/gateway/origin"
+	"minikv/gateway/replication"
+	"minikv/gateway/server/accesslog"
+	"minikv/gateway/server/httpserver"
+	"minikv/gateway/server/watch"
+	"minikv/gateway/worker"
+	"minikv/internal/client/egress"
 	"minikv/internal/object"
-	"minikv/internal/reach"
 	"minikv/internal/telemetry"
 )
 
@@ -32,8 +32,8 @@ const originIdle = 64
 
 // outbound returns the options for a client that connects to external servers. idle is how many
 // idle connections the client keeps open.
-func (o *Options) outbound(idle int) reach.Options {
-	return reach.Options{Allowed: o.ReachAllow, Dial: o.Dial, Idle: idle}
+func (o *Options) outbound(idle int) egress.Options {
+	return egress.Options{Allowed: o.ReachAllow, Dial: o.Dial, Idle: idle}
 }
 
 // openParts builds the components that all protocols share.
@@ -49,11 +49,11 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.openNotify(meta)
 	g.storeID.Store(g.notify.DeploymentID())
 	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Alone: opt.Alone, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
-	g.s3Watches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.S3))
-	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
+	g.s3Watches = watch.NewPort(g.feed, g.Objects, directory, httpserver.Capacity(opt.S3))
+	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, httpserver.Capacity(opt.REST))
 
 	g.replication = replication.New(replication.Config{
-		Meta: meta, Objects: g.Objects, Keys: g.Keys, Ring: g.Ring, Accounts: directory, Reach: reach.New(opt.outbound(0)),
+		Meta: meta, Objects: g.Objects, Keys: g.Keys, Ring: g.Ring, Accounts: directory, Reach: egress.New(opt.outbound(0)),
 		Root: opt.Accounts.Root().CanonicalID, Region: opt.Region,
 	})
 	g.onClose(g.replication.Close)
@@ -64,7 +64,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	})
 	g.onClose(g.AccessLogs.Close)
 
-	issuers := reach.New(opt.outbound(0))
+	issuers := egress.New(opt.outbound(0))
 	g.onClose(issuers.Close)
 	g.issuers = oidc.New(issuers)
 	g.Identities = identity.New(meta, g.Ring, directory, identity.Options{
@@ -88,11 +88,12 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	if opt.Encrypt {
 		encrypt.Kind = object.SealedByStore
 	}
-	g.Origins = origin.Over(meta, g.Ring, reach.New(opt.outbound(originIdle)))
+	g.Origins = origin.Over(meta, g.Ring, egress.New(opt.outbound(originIdle)))
 	if f := opt.MinIOFolder; f != nil {
 		g.Origins.UseFolder(origin.FolderOptions{
 			Open: f.Open, Move: f.Move, CodedBytesMin: opt.CodedBytesMin, Admin: backend.Operations, Log: g.log.Named("minio-folder"),
-			StoreLosses: g.unacceptedTakeoverLosses, ShareElsewhere: f.ShareElsewhere,
+			StoreLosses:    func(ctx context.Context) ([]string, error) { return g.takeover().UnacceptedLosses(ctx) },
+			ShareElsewhere: f.ShareElsewhere,
 		})
 	}
 	spoolWarnings := rate.Sometimes{Interval: 10 * time.Minute}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"minikv/gateway/door"
+	"minikv/gateway/api/rest"
 	"minikv/gateway/kms"
-	"minikv/gateway/rest"
+	"minikv/gateway/server/httpserver"
 	"minikv/internal/object"
 	"minikv/internal/telemetry"
 	"minikv/sigv4"
@@ -26,7 +26,7 @@ func (g *Gateway) serveREST() {
 		Open:     opt.RESTAnonymousRoot, Root: opt.Accounts.Root(),
 		PlaintextBasic: opt.PlaintextBasic, PublicMetrics: opt.PublicMetrics, MetricsToken: opt.MetricsToken, TrustedProxies: opt.TrustedProxies,
 		Waiting: opt.Waiting, ComesBack: opt.ComesBack, IdleTimeout: opt.IdleTimeout, Pprof: opt.Pprof,
-		Log: g.log.Named("rest"), Audit: opt.Audit, Rates: opt.Rates, Requests: door.NewMeterWithoutCodes(g.registerer(), "rest"),
+		Log: g.log.Named("rest"), Audit: opt.Audit, Rates: opt.Rates, Requests: httpserver.NewMeterWithoutCodes(g.registerer(), "rest"),
 		Monitor: opt.Requests,
 	}
 	if opt.Metrics != nil {
@@ -41,10 +41,10 @@ func (g *Gateway) serveREST() {
 			return id
 		}
 	}
-	guard := door.Guard
+	guard := httpserver.Guard
 	if opt.Console != nil {
 		g.console = g.newConsole(cfg.Requests)
-		cfg.Console, guard = g.console, door.GuardWithCookies
+		cfg.Console, guard = g.console, httpserver.GuardWithCookies
 	}
 	g.rest = rest.New(cfg)
 	if opt.REST != nil {

@@ -3,15 +3,15 @@ package gateway
 import (
 	"slices"
 
-	"minikv/gateway/internal/console"
-	"minikv/gateway/internal/iamapi"
-	"minikv/gateway/internal/icebergapi"
-	"minikv/gateway/internal/kmsapi"
-	"minikv/gateway/internal/minioapi"
-	"minikv/gateway/internal/s3api"
-	"minikv/gateway/internal/s3port"
-	"minikv/gateway/internal/sites/standbypb"
-	"minikv/gateway/internal/standbyapi"
+	"minikv/gateway/api/console"
+	"minikv/gateway/api/iamapi"
+	"minikv/gateway/api/icebergapi"
+	"minikv/gateway/api/kmsapi"
+	"minikv/gateway/api/minioapi"
+	"minikv/gateway/api/s3api"
+	"minikv/gateway/api/standbyapi"
+	"minikv/gateway/replication/standbyrpc/standbypb"
+	"minikv/gateway/server/s3port"
 )
 
 // protocols returns the table of the protocols on the S3 port. A request goes to the first row that
@@ -45,9 +45,9 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 	return table
 }
 
-// Extensions returns the names of the operations that no exported package lists, so that the access
-// control test can cover them. Each name begins with its API: minio-s3, minio-admin, standby,
-// console or iceberg.
+// Extensions returns the names of the operations that no exported package blobmerge, so that the
+// access control test can cover them. Each name begins with its API: minio-s3, minio-admin,
+// standby, console or iceberg.
 func Extensions() (names []string) {
 	for _, op := range s3api.MinIOOperations() {
 		names = append(names, "minio-s3 "+op.Name)

@@ -8,15 +8,15 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -34,7 +34,7 @@ func (g *Gateway) retryUntilLeader(ctx context.Context, do func() error) error {
 			return err
 		}
 		g.log.Warn("startup is waiting for a leader", zap.Error(err))
-		if pace.Sleep(ctx, leaderRetryInterval) != nil {
+		if throttle.Sleep(ctx, leaderRetryInterval) != nil {
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func (g *Gateway) openRESTBucket(ctx context.Context) (name string, err error) {
 	g.restBucketLacksSpace.Store(true)
 	g.log.Warn("no disk space to create a bucket", zap.String("bucket", name))
 	g.startWorker(func(ctx context.Context) {
-		for pace.Sleep(ctx, createRetryInterval) == nil {
+		for throttle.Sleep(ctx, createRetryInterval) == nil {
 			err := g.createRESTBucket(ctx, name)
 			if err == nil {
 				g.restBucketLacksSpace.Store(false)
@@ -163,13 +163,13 @@ func (g *Gateway) provision(ctx context.Context) {
 		g.log.Warn("setup: the rest will be applied in the background", zap.Error(errors.New(errs.Plain(err))))
 	}
 	g.startWorker(func(ctx context.Context) {
-		backoff := pace.Backoff{First: time.Second, Max: provisionRetryMax}
+		backoff := throttle.Backoff{First: time.Second, Max: provisionRetryMax}
 		for failures := 1; err != nil && backoff.Wait(ctx, failures) == nil; failures++ {
 			if err = apply(ctx); err == nil {
 				g.log.Info("setup: complete")
 			}
 		}
-		if !g.opt.Alone && pace.Sleep(ctx, provisionRepeat) == nil {
+		if !g.opt.Alone && throttle.Sleep(ctx, provisionRepeat) == nil {
 			_ = apply(ctx) // Without the record, the next start applies no change, and reports it.
 		}
 	})

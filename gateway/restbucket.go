@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/api/rest"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
-	"minikv/gateway/rest"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )

@@ -7,13 +7,13 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/internal/softdelete"
+	"minikv/gateway/api/softdelete"
 	"minikv/gateway/metadata"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
+	"minikv/internal/meta/storesettings"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/storesettings"
+	"minikv/internal/throttle"
 )
 
 // MinIOSettings are the stored settings that a server under the name minio gives its store.
@@ -91,7 +91,7 @@ func (g *Gateway) applyMinIOSettings(ctx context.Context) {
 	}
 	g.log.Warn("the store does not have MinIO's access rules or upload expiry yet; see minikv store", zap.Error(err))
 	g.startWorker(func(ctx context.Context) {
-		for pace.Sleep(ctx, settingsRetryInterval) == nil {
+		for throttle.Sleep(ctx, settingsRetryInterval) == nil {
 			if apply(ctx) == nil {
 				return
 			}

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 )
 
 // fences tracks, for each shard, the highest shard epoch that this volume has seen and the prepares

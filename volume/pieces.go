@@ -7,8 +7,8 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/stripe"
+	"minikv/internal/throttle"
 )
 
 // siblingTimeout limits the silence of another volume, as in the read of a sibling piece, so that
@@ -55,7 +55,7 @@ func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32
 			buf := blobBuffer(w.Length)
 			defer blobBufferPoolFor(w.Length).Put(buf)
 			wg.Go(func() {
-				call, cancel := pace.WithSilenceLimit(ctx, siblingTimeout)
+				call, cancel := throttle.WithSilenceLimit(ctx, siblingTimeout)
 				defer cancel()
 				if failed[slot] = s.read(call, w.ID.Sibling(slot), *buf, w.Siblings[slot], source); failed[slot] == nil {
 					pieces[slot] = *buf

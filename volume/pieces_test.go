@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/stripe"
 	"minikv/internal/vfs"
 )
 

@@ -52,8 +52,8 @@ import (
 	"time"
 
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
+	"minikv/internal/throttle"
 	"minikv/volume/store"
 )
 
@@ -89,8 +89,8 @@ type Server struct {
 	fences    fences
 	overtaken overtaken
 
-	sweepMu     pace.Mutex    // guards sweepCursor
-	sweepCursor object.BlobID // the last committed blob that the current sweep has checked
+	sweepMu     throttle.Mutex // guards sweepCursor
+	sweepCursor object.BlobID  // the last committed blob that the current sweep has checked
 }
 
 // Open opens or creates the volume in dir; see store.Open. The garbage collector does not run until

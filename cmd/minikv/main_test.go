@@ -14,7 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"minikv/cmd/minikv/command"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 )
 

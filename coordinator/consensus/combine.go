@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path"
 
-	"minikv/internal/integrity"
+	"minikv/internal/storage/integrity"
 )
 
 // Combine is the integrity.Combiner of a coordinator's directory. It reassembles a segment of the

@@ -11,7 +11,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Digest is a hash of the state machine's rows after the entry at Index. All replicas must have the
@@ -80,7 +80,7 @@ func (d *digests) begin(db *kv.DB, index uint64) {
 func digestThrottle(ctx context.Context) func() error {
 	began := time.Now()
 	return func() error {
-		err := pace.Sleep(ctx, min((digestShare-1)*time.Since(began), digestPauseMax))
+		err := throttle.Sleep(ctx, min((digestShare-1)*time.Since(began), digestPauseMax))
 		began = time.Now()
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -95,7 +95,7 @@ func await(ctx context.Context, otherwise string, done func() (bool, error)) err
 		if time.Now().After(late) {
 			return errs.E("", errs.Timeout, "%s", otherwise)
 		}
-		if err := pace.Sleep(ctx, watchEvery/4); err != nil {
+		if err := throttle.Sleep(ctx, watchEvery/4); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )

@@ -16,7 +16,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 )
 

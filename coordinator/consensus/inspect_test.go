@@ -21,8 +21,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/integrity"
-	"minikv/internal/testenv"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"minikv/internal/integrity"
-	"minikv/internal/space"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 )
 

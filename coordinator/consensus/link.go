@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"minikv/internal/election"
-	"minikv/internal/pace"
+	"minikv/internal/cluster/election"
+	"minikv/internal/throttle"
 )
 
 // Raft puts up to appendEntriesMax entries into an append, whatever their size. That is too little
@@ -32,9 +32,9 @@ const (
 type link struct {
 	beats     *sync.WaitGroup // links.beats
 	election  election.Timeout
-	bytesMax  int          // the upper limit of bytes
-	roundTrip pace.Latency // of heartbeats
-	stored    pace.Latency // of appends with entries
+	bytesMax  int              // the upper limit of bytes
+	roundTrip throttle.Latency // of heartbeats
+	stored    throttle.Latency // of appends with entries
 
 	mu      sync.Mutex // guards the fields below
 	bytes   int        // the limit on the entries of one append; a single entry may exceed it
@@ -112,8 +112,8 @@ func (l *link) hasRoom(inFlight *backlog) bool {
 		return true
 	}
 	roundTrip := l.roundTrip.Least()
-	each := max(pace.OverlapGap, l.stored.Least()-roundTrip)
-	window := min(appendsInFlight+int64(roundTrip/each), pace.OverlapMax)
+	each := max(throttle.OverlapGap, l.stored.Least()-roundTrip)
+	window := min(appendsInFlight+int64(roundTrip/each), throttle.OverlapMax)
 	bytes, _ := l.limit()
 	return appends < window && inFlight.bytes.Load() < int64(bytes)
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -164,7 +164,7 @@ type allocationTrial struct {
 	fs  vfs.FS
 	dir string
 
-	mu      pace.Mutex
+	mu      throttle.Mutex
 	at      time.Time // of the latest trial
 	allowed int64     // what is left of the bytes that it has allowed
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )

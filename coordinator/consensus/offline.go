@@ -10,7 +10,7 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )

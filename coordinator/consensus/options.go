@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/kv"
-	"minikv/internal/election"
+	"minikv/internal/cluster/election"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )

@@ -6,8 +6,8 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
-	"minikv/internal/pace"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -26,7 +26,7 @@ type Pinned struct {
 	n   *Node
 	dir string
 
-	mu pace.Mutex
+	mu throttle.Mutex
 	db *kv.DB // nil once the checkpoint is released
 }
 
@@ -35,7 +35,7 @@ type Pinned struct {
 func (n *Node) Pin(ctx context.Context) (*Pinned, error) {
 	const op = "consensus.Pin"
 	for !n.backupMu.TryLock() {
-		if err := pace.Sleep(ctx, watchEvery); err != nil {
+		if err := throttle.Sleep(ctx, watchEvery); err != nil {
 			return nil, err
 		}
 	}

@@ -15,9 +15,9 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/metacmd"
+	"minikv/internal/meta/metacmd"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"minikv/internal/election"
+	"minikv/internal/cluster/election"
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Confirmer asks other coordinators to confirm that the leader's term is still their current term.
@@ -40,8 +40,8 @@ type reads struct {
 
 	readCount, roundCount atomic.Uint64 // the numbers of reads and of rounds, for Status
 
-	latency    pace.Latency // of rounds
-	overlapped atomic.Int64 // the rounds that run in goroutines of their own
+	latency    throttle.Latency // of rounds
+	overlapped atomic.Int64     // the rounds that run in goroutines of their own
 
 	wg sync.WaitGroup // the goroutines of rounds and their Confirm calls
 

@@ -14,9 +14,9 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -272,7 +272,7 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 	defer next.close()
 	// A database from the leader may be ahead of this node, which must reach it first.
 	ahead, _, err := next.db.Applied()
-	for late := time.Now().Add(catchUpMax); err == nil && n.Applied() < ahead; err = pace.Sleep(ctx, watchEvery) {
+	for late := time.Now().Add(catchUpMax); err == nil && n.Applied() < ahead; err = throttle.Sleep(ctx, watchEvery) {
 		if time.Now().After(late) {
 			return errs.E("", errs.Timeout, "this coordinator has not caught up with the leader")
 		}

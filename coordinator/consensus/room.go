@@ -6,7 +6,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 )
 
 // temporary returns the options for a copy of a database, which a full disk must neither block nor

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/segment"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/vfs"
 )
 

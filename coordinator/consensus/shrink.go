@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 )
 
 // shrinkBytesMin is the least space that is worth new snapshots.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 	"minikv/internal/vfs/walfs"
 )
@@ -44,8 +44,8 @@ type spares struct {
 	createdAny bool // a segment was created, or a spare begun, since the log was opened
 	wg         sync.WaitGroup
 
-	nextMu   pace.Mutex // held while the file NEXT is created or removed
-	nextSize uint64     // the size of that file without its headroom, or 0 if there is none
+	nextMu   throttle.Mutex // held while the file NEXT is created or removed
+	nextSize uint64         // the size of that file without its headroom, or 0 if there is none
 
 	filled chan struct{} // capacity 1; receives a value when a spare is finished
 	stop   chan struct{} // closed by the method close

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 )
 
 // Raft reads the entries after the newest snapshot twice at a start, so a clean stop takes a

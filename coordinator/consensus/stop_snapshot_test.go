@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/integrity"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"sync/atomic"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/vfs"
 )
 

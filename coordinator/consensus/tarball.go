@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"minikv/internal/pace"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
+	"minikv/internal/throttle"
 )
 
 // entryTrace records the spans of a log entry that has sampled commands. No tracing data enters the
@@ -63,7 +63,7 @@ func (t *entryTrace) end(f applyFuture, err error, appends *appendTimes) {
 // appendTimes remembers when the latest entries were written and synced to this node's log.
 type appendTimes struct {
 	mu     sync.Mutex
-	recent [pace.OverlapMax]appendTime
+	recent [throttle.OverlapMax]appendTime
 	next   int
 }
 

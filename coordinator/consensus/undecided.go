@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 type undecided struct {
 	*backlog
 
-	latency  pace.Latency // from proposing an entry to its result
-	proposed time.Time    // when the latest entry was proposed; used only by proposer.run
+	latency  throttle.Latency // from proposing an entry to its result
+	proposed time.Time        // when the latest entry was proposed; used only by proposer.run
 }
 
 // awaitTurn waits until another entry may be proposed, and returns false if stop is closed first.

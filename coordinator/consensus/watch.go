@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // broadcast wakes all goroutines that wait for a change.
@@ -249,7 +249,7 @@ func (n *Node) Announce() { n.leadership.notify() }
 
 // syncMark syncs the file SYNCED once a second.
 func (n *Node) syncMark() {
-	t := pace.NewTicker(saveEvery)
+	t := throttle.NewTicker(saveEvery)
 	defer t.Stop()
 	for {
 		select {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 	"minikv/proto/metapb"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 	"minikv/proto/metapb"
 )
 

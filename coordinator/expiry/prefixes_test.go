@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/lifecycle"
-	"minikv/internal/testenv"
+	"minikv/internal/meta/lifecycle"
+	"minikv/internal/testutil/testenv"
 	"minikv/proto/metapb"
 )
 

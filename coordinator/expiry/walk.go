@@ -15,10 +15,10 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/lifecycle"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/lifecycle"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Deleted and overwritten rows stay in memtables and tables until a compaction drops them, and
@@ -144,7 +144,7 @@ func (d *DB) sweepRange(ctx context.Context, r keyRange) {
 	size, err := d.p.EstimateDiskUsage(r.first, r.last)
 	if err == nil && int64(size) <= skipBytes*d.sweeper.skipped.Load() {
 		d.compact(ctx, r)
-		_ = pace.Sleep(ctx, tidyIntervalMin) // the caller checks ctx
+		_ = throttle.Sleep(ctx, tidyIntervalMin) // the caller checks ctx
 	}
 }
 
@@ -167,7 +167,7 @@ func (d *DB) sweepAfterBurst(ctx context.Context) {
 // could block all writes.
 func (d *DB) compact(ctx context.Context, r keyRange) error {
 	for d.flushMayStall(d.p.Metrics()) {
-		if err := pace.Sleep(ctx, writePause); err != nil {
+		if err := throttle.Sleep(ctx, writePause); err != nil {
 			return err
 		}
 	}

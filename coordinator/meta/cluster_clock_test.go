@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

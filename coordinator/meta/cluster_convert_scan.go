@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

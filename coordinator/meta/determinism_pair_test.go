@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"minikv/internal/meta/pairing"
 	"minikv/internal/object"
-	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 

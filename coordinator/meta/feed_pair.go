@@ -9,8 +9,8 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/meta/pairing"
 	"minikv/internal/object"
-	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 

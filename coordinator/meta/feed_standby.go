@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
-	"minikv/internal/metacmd"
+	"minikv/internal/meta/metacmd"
+	"minikv/internal/meta/pairing"
 	"minikv/internal/object"
-	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
-	"minikv/internal/crc32c"
 	"minikv/internal/digest"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"minikv/coordinator/kv"
-	"minikv/internal/metacmd"
+	"minikv/internal/meta/metacmd"
 	"minikv/proto/metapb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"cmp"
 
 	"minikv/internal/errs"
-	"minikv/internal/metacmd"
+	"minikv/internal/meta/metacmd"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

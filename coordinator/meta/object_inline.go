@@ -1,7 +1,7 @@
 package meta
 
 import (
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/crc32c"
 	"minikv/internal/digest"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

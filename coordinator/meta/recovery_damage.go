@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

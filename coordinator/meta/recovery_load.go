@@ -2,7 +2,7 @@ package meta
 
 import (
 	"minikv/internal/errs"
-	"minikv/internal/metacmd"
+	"minikv/internal/meta/metacmd"
 	"minikv/proto/metapb"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

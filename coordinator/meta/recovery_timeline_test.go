@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
+	"minikv/internal/meta/pairing"
 	"minikv/internal/object"
-	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 
@@ -199,7 +199,7 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 	for _, row := range l.GetVolumes() {
 		c := f.volumes[row.Number]
 		r, at := m.cfg.Report(row)
-		c.disk = register.DiskOf(r)
+		c.disk = liveness.DiskOf(r)
 		c.unreported = r == nil
 		reported[row.Number] = at
 		f.volumes[row.Number] = c

@@ -9,7 +9,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 )
 
 // Cause is the reason why a shard move cannot start or cannot finish.

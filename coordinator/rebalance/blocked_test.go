@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -106,7 +106,7 @@ func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 			moves   int
 			claimed []uint32
 		}{{112 * gib, 8, nil}, {99 * gib, 8, []uint32{4}}, {112 * gib, 8, []uint32{4}}, {150 * gib, 8, nil}, {90 * gib, 7, []uint32{4}}} {
-			f.volumes[4] = condition{disk: register.Disk{Size: 200 * gib, Free: x.free, Reserve: 3 * gib}}
+			f.volumes[4] = condition{disk: liveness.Disk{Size: 200 * gib, Free: x.free, Reserve: 3 * gib}}
 			m.recordPlan(f.plan(false), nil)
 			p := m.Progress()
 			require.Equal(t, [2]int{x.moves, 8 - x.moves}, [2]int{p.Rebuilds, p.Blocked})
@@ -125,7 +125,7 @@ func TestTooLittleSpaceForRebuildIsReported(t *testing.T) {
 	f.sizes = []int64{25 * gib, 25 * gib, 25 * gib, 25 * gib}
 	for free, warns := range map[int64]bool{40 * gib: false, 20 * gib: true} {
 		for v := range f.volumes {
-			f.volumes[v] = condition{disk: register.Disk{Size: 100 * gib, Free: free}}
+			f.volumes[v] = condition{disk: liveness.Disk{Size: 100 * gib, Free: free}}
 		}
 		require.Equal(t, warns, f.plan(false).spareNote() != "")
 	}

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"minikv/coordinator/lists"
+	"minikv/coordinator/blobmerge"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/storage/layout"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -194,7 +194,7 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 		return acknowledged, nil
 	}
 	enough := len(acknowledged) >= listsNeeded(len(j.row.Members)) || j.othersDeclaredLost(acknowledged)
-	if !enough || len(acknowledged) > lists.SourcesMax {
+	if !enough || len(acknowledged) > blobmerge.SourcesMax {
 		return nil, errs.WrapKind("rebalance.fence", errs.Unavailable, worst)
 	}
 	return acknowledged, nil
@@ -229,7 +229,7 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 	if j.at.finished {
 		return nil
 	}
-	union := lists.New(j.at.after, listPage)
+	union := blobmerge.New(j.at.after, listPage)
 	for _, v := range sources {
 		if err := union.Add(ctx, j.reader(v, j.row.Shard)); err != nil {
 			return errs.Wrap("rebalance.list", err)
@@ -267,7 +267,7 @@ func (j *job) batchBytes() int64 {
 }
 
 // nextBatch returns the next blobs of the merged lists, or an empty batch at their end.
-func nextBatch(ctx context.Context, union *lists.Merge, bytesMax int64) (batch []lists.Blob, err error) {
+func nextBatch(ctx context.Context, union *blobmerge.Merge, bytesMax int64) (batch []blobmerge.Blob, err error) {
 	size := int64(0)
 	for len(batch) < batchBlobs && size < bytesMax {
 		b, ok, err := union.Next(ctx)
@@ -285,7 +285,7 @@ func nextBatch(ctx context.Context, union *lists.Merge, bytesMax int64) (batch [
 
 // advance moves the job's position past a completed batch. An empty batch marks the copy as
 // finished.
-func (j *job) advance(batch []lists.Blob) {
+func (j *job) advance(batch []blobmerge.Blob) {
 	j.m.mu.Lock()
 	defer j.m.mu.Unlock()
 	j.at.finished = len(batch) == 0
@@ -298,7 +298,7 @@ func (j *job) advance(batch []lists.Blob) {
 }
 
 // reader returns a function that reads pages of a volume's list of the blobs in a shard.
-func (j *job) reader(volume, shard uint32) lists.Read {
+func (j *job) reader(volume, shard uint32) blobmerge.Read {
 	return func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 		ctx, cancel := context.WithTimeout(ctx, listTimeout)
 		defer cancel()
@@ -309,7 +309,7 @@ func (j *job) reader(volume, shard uint32) lists.Read {
 // copyBatch makes a target volume fetch the alive and undecided blobs of a batch. That includes
 // blobs that the target already has, because Fetch verifies an existing copy and replaces it if it
 // is damaged (B1).
-func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch []lists.Blob) error {
+func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch []blobmerge.Blob) error {
 	classes, err := j.classify(ctx, batch)
 	if err != nil {
 		return err
@@ -357,7 +357,7 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 
 // sourcesOf returns the sources that list a blob, in the order in which to try them. The order
 // depends on the blob, to spread the load, and a slow volume is first only if all of them are slow.
-func (j *job) sourcesOf(x lists.Blob, sources, slow []uint32) []uint32 {
+func (j *job) sourcesOf(x blobmerge.Blob, sources, slow []uint32) []uint32 {
 	var out []uint32
 	first := int(x.ID.Hash() >> 32 % uint64(len(sources)))
 	for i := range sources {
@@ -376,8 +376,8 @@ func (j *job) sourcesOf(x lists.Blob, sources, slow []uint32) []uint32 {
 // could not be copied, which keeps the move from ending. The failure of an undecided blob is
 // ignored, because the joining volume gets a missing row if the blob is published later.
 // Unrecoverable blobs and pieces get missing rows instead of failing the move.
-func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
-	var failed []lists.Blob
+func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []blobmerge.Blob, wants []object.Want, got []object.Fetched) error {
+	var failed []blobmerge.Blob
 	var causes []*object.Fetched
 	copied := int64(0)
 	for i, g := range got {
@@ -386,7 +386,7 @@ func (j *job) checkFetched(ctx context.Context, sources []uint32, batch []lists.
 			copied += wants[i].Length
 		case g.Outcome == object.FetchHad:
 		default:
-			k := slices.IndexFunc(batch, func(x lists.Blob) bool { return x.ID == wants[i].ID })
+			k := slices.IndexFunc(batch, func(x blobmerge.Blob) bool { return x.ID == wants[i].ID })
 			failed, causes = append(failed, batch[k]), append(causes, &got[i])
 		}
 	}
@@ -439,7 +439,7 @@ const (
 
 // classify reads the states of the blobs' runs from the metadata, and returns the class of each
 // blob.
-func (j *job) classify(ctx context.Context, blobs []lists.Blob) ([]blobClass, error) {
+func (j *job) classify(ctx context.Context, blobs []blobmerge.Blob) ([]blobClass, error) {
 	var bases [][]byte
 	place := map[object.RunBase]int{}
 	for i := range blobs {

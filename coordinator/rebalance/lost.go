@@ -8,7 +8,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -10,7 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -17,10 +17,10 @@ import (
 	"minikv/coordinator/redundancy"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 	"minikv/proto/volumepb"
@@ -104,7 +104,7 @@ type Mover struct {
 	cfg       Config
 	transfers upkeep.Transfers
 
-	pace *pace.Pace
+	pace *throttle.Pace
 	wake chan struct{}
 	wg   sync.WaitGroup // counts the jobs and other background goroutines
 
@@ -117,10 +117,10 @@ type Mover struct {
 	finished    map[uint32]uint64 // by shard, the shard epoch of its last completed move
 	verified    map[uint32]uint64 // by shard, the shard epoch at which its only member was verified
 	progress    Progress
-	rate        rate                  // bytes copied per second
-	work        rate                  // bytes checked or copied per second, plus moveCost for each move
-	rebuilds    map[uint32]*pace.Pace // the rate limiter of each volume that receives rebuilt pieces
-	clearCursor *metapb.MissingRow    // where clearObsoleteRows resumes
+	rate        rate                      // bytes copied per second
+	work        rate                      // bytes checked or copied per second, plus moveCost for each move
+	rebuilds    map[uint32]*throttle.Pace // the rate limiter of each volume that receives rebuilt pieces
+	clearCursor *metapb.MissingRow        // where clearObsoleteRows resumes
 	measured    measurement
 	loads       loads
 	receipts    []receipt
@@ -160,9 +160,9 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	cfg.Policy.SlowWindow = cmp.Or(cfg.Policy.SlowWindow, time.Minute)
 	cfg.Policy.LoadWindow = cmp.Or(cfg.Policy.LoadWindow, time.Hour)
 	return &Mover{
-		rebuilds: map[uint32]*pace.Pace{}, loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
+		rebuilds: map[uint32]*throttle.Pace{}, loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
 		metadata: m, volumes: v, cfg: cfg, transfers: upkeep.Transfers{ClientsIdle: cfg.Idle},
-		pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1),
+		pace: throttle.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1),
 		jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
 		finished: map[uint32]uint64{}, verified: map[uint32]uint64{},
 	}

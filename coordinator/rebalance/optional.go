@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 )
 
 const (

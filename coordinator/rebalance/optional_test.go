@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
 	"minikv/proto/metapb"
 )
 
@@ -46,7 +46,7 @@ func drawCluster(t *rapid.T) *facts {
 		case 11:
 			r.LoadSteps = rapid.Uint32Range(1, meta.LoadStepsMax).Draw(t, "steps")
 		}
-		d := register.Disk{Size: int64(r.Capacity), Reserve: int64(r.Capacity) / 100 * 3}
+		d := liveness.Disk{Size: int64(r.Capacity), Reserve: int64(r.Capacity) / 100 * 3}
 		for _, row := range l.Shards {
 			if slices.Contains(row.Members, r.Number) {
 				d.Used += f.sizes[row.Shard]
@@ -171,7 +171,7 @@ func TestFewShardsDoNotFlap(t *testing.T) {
 		EvenOut(l)
 		f := factsOf(l, everyVolumeUp)
 		for _, v := range l.Volumes {
-			f.volumes[v.Number] = condition{disk: register.Disk{Size: 1000 * gib, Free: rapid.Int64Range(990, 1000).Draw(t, "free") * gib}}
+			f.volumes[v.Number] = condition{disk: liveness.Disk{Size: 1000 * gib, Free: rapid.Int64Range(990, 1000).Draw(t, "free") * gib}}
 		}
 		require.Empty(t, f.plan(true).moves)
 	})
@@ -180,7 +180,7 @@ func TestFewShardsDoNotFlap(t *testing.T) {
 // TestRoomAccountsForOtherFilesAndLoad checks that other files on the disk and load steps reduce a
 // volume's share of the data, whatever the unit of its weight.
 func TestRoomAccountsForOtherFilesAndLoad(t *testing.T) {
-	half := register.Disk{Size: 1000, Used: 100, Free: 430, Reserve: 30}
+	half := liveness.Disk{Size: 1000, Used: 100, Free: 430, Reserve: 30}
 	for _, c := range []struct {
 		weight *uint64
 		steps  uint32
@@ -212,11 +212,11 @@ func TestPlanReportsWhyMovesAreBlocked(t *testing.T) {
 
 	f = fresh()
 	f.layout.Volumes[0].State = meta.VolumeDraining
-	f.volumes[4] = condition{disk: register.Disk{Size: 100 * gib, Free: 9 * gib}}
+	f.volumes[4] = condition{disk: liveness.Disk{Size: 100 * gib, Free: 9 * gib}}
 	blocked(f, false, causeFull)
 
 	f.layout.Volumes[0].State = meta.VolumeOut
-	f.volumes[4] = condition{disk: register.Disk{Size: 100 * gib, Free: 2 * gib, Reserve: 3 * gib, Full: true}}
+	f.volumes[4] = condition{disk: liveness.Disk{Size: 100 * gib, Free: 2 * gib, Reserve: 3 * gib, Full: true}}
 	blocked(f, false, causeNoSpace)
 
 	f = fresh()

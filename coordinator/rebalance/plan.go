@@ -3,12 +3,12 @@ package rebalance
 import (
 	"slices"
 
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/coordinator/redundancy"
-	"minikv/coordinator/register"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 
@@ -86,7 +86,7 @@ type condition struct {
 	slow       bool
 	replaced   bool // an operator has added a disk to replace this volume
 	fresh      bool // the volume had no shards when the current rebalancing began
-	disk       register.Disk
+	disk       liveness.Disk
 	received   int64 // bytes copied by moves that the numbers in disk may not include yet
 }
 
@@ -212,7 +212,7 @@ func (v *volume) headroom(from *volume) int64 {
 
 // roomOf returns a volume's weight, reduced for the disk space that other files occupy and for the
 // volume's load steps. A weight need not be a number of bytes.
-func roomOf(row *metapb.VolumeRow, disk register.Disk) float64 {
+func roomOf(row *metapb.VolumeRow, disk liveness.Disk) float64 {
 	room := VolumeOf(row).Weight
 	if row.State != meta.VolumeIn || room == 0 {
 		return 0

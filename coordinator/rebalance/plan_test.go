@@ -11,7 +11,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

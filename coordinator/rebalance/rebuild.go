@@ -3,11 +3,11 @@ package rebalance
 import (
 	"context"
 
-	"minikv/coordinator/lists"
+	"minikv/coordinator/blobmerge"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -22,7 +22,7 @@ type slotMove struct {
 // listSiblings adds the lists of the group's other slots to union, which already has the list of
 // the slot's own member if that is a source (B8). Unless the member is a source and lacks nothing,
 // k other slots must respond, or else every volume of the group that was not removed.
-func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []uint32) error {
+func (j *job) listSiblings(ctx context.Context, union *blobmerge.Merge, sources []uint32) error {
 	const op = "rebalance.rebuild"
 	s := j.slot
 	own, member := layout.SlotOf(j.row.Shard), j.row.Members[0]
@@ -35,7 +35,7 @@ func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []ui
 		v := row.Members[0]
 		switch {
 		case slot == own:
-		case j.m.cfg.Up(v) && union.Add(ctx, lists.AsSlot(own, slot, j.reader(v, row.Shard))) == nil:
+		case j.m.cfg.Up(v) && union.Add(ctx, blobmerge.AsSlot(own, slot, j.reader(v, row.Shard))) == nil:
 			s.siblings[slot] = v
 			answered++
 		default:
@@ -58,7 +58,7 @@ func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []ui
 
 // pieceSources returns the volumes that may have a copy of a piece: the slot's member if it lists
 // the piece, and the former members that are up.
-func (j *job) pieceSources(x lists.Blob, sources []uint32) (from []uint32) {
+func (j *job) pieceSources(x blobmerge.Blob, sources []uint32) (from []uint32) {
 	if len(sources) > 0 && x.From&1 != 0 {
 		from = append(from, sources[0])
 	}
@@ -74,7 +74,7 @@ func (j *job) pieceSources(x lists.Blob, sources []uint32) (from []uint32) {
 
 // paceOf returns the rate limiter for a job. Each volume that receives rebuilt pieces has its own
 // limiter, and all other moves share one.
-func (m *Mover) paceOf(j *job, sources []uint32) *pace.Pace {
+func (m *Mover) paceOf(j *job, sources []uint32) *throttle.Pace {
 	if j.slot == nil || len(sources) > 0 {
 		return m.pace
 	}
@@ -82,7 +82,7 @@ func (m *Mover) paceOf(j *job, sources []uint32) *pace.Pace {
 	defer m.mu.Unlock()
 	to := j.row.Joining[0]
 	if m.rebuilds[to] == nil {
-		m.rebuilds[to] = pace.New(m.cfg.Clock, m.limit)
+		m.rebuilds[to] = throttle.New(m.cfg.Clock, m.limit)
 	}
 	j.rebuilds = true
 	return m.rebuilds[to]

@@ -8,9 +8,9 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 )
 
 // planRequired plans the moves that happen even if no rebalancing is running. They give each shard

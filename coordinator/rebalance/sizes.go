@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

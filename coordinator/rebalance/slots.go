@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

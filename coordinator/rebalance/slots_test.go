@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

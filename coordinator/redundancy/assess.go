@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
+	"minikv/internal/storage/layout"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

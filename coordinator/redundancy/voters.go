@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"minikv/coordinator/liveness"
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/coordpb"
 )
 
@@ -66,7 +66,7 @@ func (f *Facts) votersWanted() int {
 		}
 	}
 	for _, n := range f.Nodes {
-		if n.SilentMs < register.NodeUp.Milliseconds() {
+		if n.SilentMs < liveness.NodeUp.Milliseconds() {
 			nodes[n.Node] = true
 		}
 	}

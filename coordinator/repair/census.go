@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

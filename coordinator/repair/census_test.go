@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

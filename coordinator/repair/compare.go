@@ -11,11 +11,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/coordinator/lists"
+	"minikv/coordinator/blobmerge"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 
@@ -331,7 +331,7 @@ func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint3
 // that one member lists and another lacks.
 func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) error {
 	var members []holder
-	all := lists.New(object.BlobID{}, listPage)
+	all := blobmerge.New(object.BlobID{}, listPage)
 	for _, h := range t.holders(shard) {
 		at := t.volumes[h.volume]
 		if at == nil {
@@ -342,7 +342,7 @@ func (c *Comparer) compareLists(ctx context.Context, t *topology, shard uint32) 
 			defer cancel()
 			return c.Volumes.ListShard(call, at, h.shard, t.Pools[0].Shards, after, limit)
 		}
-		if err := all.Add(ctx, lists.AsSlot(0, layout.SlotOf(h.shard), readPage)); err == nil {
+		if err := all.Add(ctx, blobmerge.AsSlot(0, layout.SlotOf(h.shard), readPage)); err == nil {
 			members = append(members, h)
 		}
 	}

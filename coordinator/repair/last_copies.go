@@ -10,7 +10,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -10,7 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -29,7 +29,7 @@ const (
 const locateEvery = 500 * time.Millisecond
 
 // locateBackoff determines the delay before an incomplete search is repeated.
-var locateBackoff = pace.Backoff{First: 2 * time.Second, Max: 10 * time.Minute}
+var locateBackoff = throttle.Backoff{First: 2 * time.Second, Max: 10 * time.Minute}
 
 // Locator searches for the data of a store that was restored from a metadata backup. The backup's
 // shard table lacks all later moves, so the Locator asks the volumes which blobs they hold, and

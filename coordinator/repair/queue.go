@@ -11,7 +11,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -57,7 +57,7 @@ type Config struct {
 // methods may be called concurrently.
 type Queue struct {
 	cfg   Config
-	pace  *pace.Pace
+	pace  *throttle.Pace
 	slots chan struct{} // a semaphore for the batches in flight
 	wake  chan struct{}
 
@@ -127,7 +127,7 @@ func NewQueue(cfg Config) *Queue {
 		cfg.Transfers = new(upkeep.Transfers)
 	}
 	return &Queue{
-		cfg: cfg, pace: pace.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
+		cfg: cfg, pace: throttle.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
 		away: map[uint32]*backoffState{}, busy: map[uint32]bool{}, stuck: map[replica]stuckState{},
 		denied: map[replica]refusal{}, nextCheck: map[uint32]time.Time{},
 	}

@@ -7,10 +7,10 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/layout"
+	"minikv/internal/storage/stripe"
 	"minikv/proto/metapb"
 )
 

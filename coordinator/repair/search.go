@@ -11,9 +11,9 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

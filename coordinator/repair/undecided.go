@@ -3,8 +3,8 @@ package repair
 import (
 	"context"
 
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

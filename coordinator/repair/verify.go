@@ -10,10 +10,10 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -83,8 +83,8 @@ type Verifier struct {
 	options  VerifyOptions
 	problem  func(Problem) error
 	progress func(Verified) error
-	pace     *pace.Pace
-	checks   *pace.Ordered
+	pace     *throttle.Pace
+	checks   *throttle.Ordered
 	result   Verified
 	answered map[uint32]bool // the volumes that have listed their blobs
 }
@@ -96,8 +96,8 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 	v.options = o
 	v.problem, v.progress = problem, progress
 	v.result = Verified{}
-	v.pace, v.answered = pace.New(v.Clock, o.Rate), map[uint32]bool{}
-	v.checks = pace.NewOrdered(ctx, windowChecks, windowBytes)
+	v.pace, v.answered = throttle.New(v.Clock, o.Rate), map[uint32]bool{}
+	v.checks = throttle.NewOrdered(ctx, windowChecks, windowBytes)
 	defer v.checks.Close()
 	for _, phase := range []struct {
 		name string

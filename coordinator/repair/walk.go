@@ -10,9 +10,9 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -76,7 +76,7 @@ type Walker struct {
 
 	lostRuns [][]byte // bases of runs with a lost blob, at most lostRunsMax
 	scope    Scope
-	pace     *pace.Pace
+	pace     *throttle.Pace
 	found    func([]Finding) error
 	progress func(Walked) error
 	failures map[uint32]int // consecutive failed checks, by volume
@@ -91,7 +91,7 @@ func (w *Walker) Walk(ctx context.Context, s Scope, found func([]Finding) error,
 	const op = "repair.Walk"
 	w.scope = s
 	w.found, w.progress = found, progress
-	w.pace = pace.New(w.Clock, w.Rate)
+	w.pace = throttle.New(w.Clock, w.Rate)
 	w.failures = map[uint32]int{}
 	w.totals = Walked{}
 	w.done = s.After
@@ -223,7 +223,7 @@ func (w *Walker) checkVolume(ctx context.Context, at *metapb.VolumeRow, e *volum
 
 // check collects a volume's verdicts, and reports whether the volume returned all of them. limit,
 // if not nil, limits the rate of deep checks.
-func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.VolumeRow, deep bool, limit *pace.Pace) bool {
+func (e *volumeCheck) check(ctx context.Context, volumes Volumes, at *metapb.VolumeRow, deep bool, limit *throttle.Pace) bool {
 	for len(e.verdicts) < len(e.ids) {
 		from, to := len(e.verdicts), len(e.verdicts)
 		var bytes int64

@@ -11,8 +11,8 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -354,7 +354,7 @@ func (q *Queue) backOff(ctx context.Context, volume uint32, err error) {
 		q.away[volume] = a
 	}
 	a.failures++
-	wait := pace.Backoff{First: backoffMin, Max: backoffMax}.After(a.failures)
+	wait := throttle.Backoff{First: backoffMin, Max: backoffMax}.After(a.failures)
 	a.until = q.cfg.Clock.Now().Add(wait)
 	first := a.failures == 1
 	q.mu.Unlock()

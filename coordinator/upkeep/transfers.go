@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 	yieldMax = 10 * time.Second
 )
 
-var transferLimits = pace.WindowLimits{Target: yieldAfter / 2, Min: 1 << 20, Start: 8 << 20, Max: 96 << 20}
+var transferLimits = throttle.WindowLimits{Target: yieldAfter / 2, Min: 1 << 20, Start: 8 << 20, Max: 96 << 20}
 
 // Transfers fits the batches that volumes copy from each other to their links. Each receiving
 // volume has about a second of its measured rate in flight. If even one blob takes much longer, the
@@ -26,17 +26,17 @@ type Transfers struct {
 	ClientsIdle func() bool
 
 	mu      sync.Mutex
-	windows map[uint32]*pace.Window
+	windows map[uint32]*throttle.Window
 }
 
-func (t *Transfers) window(volume uint32) *pace.Window {
+func (t *Transfers) window(volume uint32) *throttle.Window {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.windows == nil {
-		t.windows = map[uint32]*pace.Window{}
+		t.windows = map[uint32]*throttle.Window{}
 	}
 	if t.windows[volume] == nil {
-		t.windows[volume] = pace.NewWindow(transferLimits)
+		t.windows[volume] = throttle.NewWindow(transferLimits)
 	}
 	return t.windows[volume]
 }

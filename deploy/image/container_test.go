@@ -18,8 +18,8 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/certs"
-	"minikv/internal/miniofolder/foldertest"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/foldertest"
+	"minikv/internal/testutil/testenv"
 )
 
 // podAddress is an address in the test's own network namespace. MinIO refuses drives at loopback.

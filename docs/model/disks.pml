@@ -1,5 +1,5 @@
 /*
- * The record of several disks (internal/disks): no start uses a copy of the metadata that lacks an
+ * The record of several disks (internal/node/disks): no start uses a copy of the metadata that lacks an
  * acknowledged write (I26).
  *
  * A process starts with any subset of the disks, changes the record, acknowledges writes, and may

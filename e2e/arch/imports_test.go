@@ -14,6 +14,7 @@ import (
 // pkg is a package as `go list -json` describes it.
 type pkg struct {
 	ImportPath string
+	Name       string
 	Imports    []string
 	Deps       []string // direct and indirect dependencies
 	Doc        string
@@ -25,7 +26,7 @@ func listPackages(t *testing.T) []pkg {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,Deps,Doc", "minikv/...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Name,Imports,Deps,Doc", "minikv/...")
 	cmd.Dir = filepath.Dir(strings.TrimSpace(string(root)))
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -67,19 +68,19 @@ var roles = []string{"minikv/gateway", "minikv/coordinator", "minikv/volume"}
 const wiring = "minikv/internal/node"
 
 // protocols are the packages that implement the gateway's protocols. They share
-// gateway/internal/request and s3port, and never import one another. Only package gateway, which
+// gateway/server, and never import one another. Only package gateway, which
 // has the table of protocols, imports them.
 var protocols = []string{
-	"minikv/gateway/internal/s3api", "minikv/gateway/internal/iamapi", "minikv/gateway/internal/minioapi",
-	"minikv/gateway/internal/kmsapi", "minikv/gateway/internal/icebergapi",
+	"minikv/gateway/api/s3api", "minikv/gateway/api/iamapi", "minikv/gateway/api/minioapi",
+	"minikv/gateway/api/kmsapi", "minikv/gateway/api/icebergapi",
 }
 
 // pure lists the packages that must not depend on any module in impure, even indirectly, and must
 // not import os or net.
 var pure = []string{
-	"minikv/internal/object", "minikv/internal/errs", "minikv/internal/digest", "minikv/internal/lifecycle", "minikv/internal/iceberg", "minikv/gateway/s3", "minikv/gateway/iam", "minikv/gateway/iam/policy", "minikv/gateway/documents",
-	"minikv/internal/stripe", "minikv/internal/layout", "minikv/gateway/internal/frame", "minikv/sigv4", "minikv/gateway/seal", "minikv/coordinator/placement", "minikv/coordinator/register", "minikv/coordinator/lists", "minikv/volume/record", "minikv/volume/index",
-	"minikv/internal/iceberg/metadata", "minikv/internal/metacmd", "minikv/internal/metaquery",
+	"minikv/internal/object", "minikv/internal/errs", "minikv/internal/digest", "minikv/internal/meta/lifecycle", "minikv/internal/iceberg", "minikv/gateway/s3", "minikv/gateway/auth/iam", "minikv/internal/policy", "minikv/gateway/bucketconfig",
+	"minikv/internal/storage/stripe", "minikv/internal/storage/layout", "minikv/gateway/payload/frame", "minikv/sigv4", "minikv/gateway/payload/sse", "minikv/coordinator/placement", "minikv/coordinator/liveness", "minikv/coordinator/blobmerge", "minikv/volume/record", "minikv/volume/index",
+	"minikv/internal/iceberg/tablemeta", "minikv/internal/meta/metacmd", "minikv/internal/meta/metaquery",
 }
 
 // impure lists the modules for RPC, logging, Raft, routing, metrics and configuration, on which
@@ -95,34 +96,43 @@ var stateMachine = "minikv/coordinator/meta"
 
 // planner is the package with the rules for a full disk. It uses the types of the state machine,
 // and does no I/O and takes no locks.
-const planner = "minikv/coordinator/internal/spaceplan"
+const planner = "minikv/coordinator/spaceplan"
+
+// minioUsers are the packages that may know MinIO's formats.
+var minioUsers = []string{
+	"minikv/cmd/minikv/bucketcmd", "minikv/cmd/minikv/command", "minikv/cmd/minikv/minio", "minikv/cmd/minikv/transfer",
+	"minikv/gateway/api/configcheck", "minikv/gateway/api/minioapi", "minikv/gateway/api/s3api",
+	"minikv/gateway/identity", "minikv/gateway/origin", "minikv/gateway/takeover",
+	"minikv/internal/minio", "minikv/internal/testutil", wiring,
+}
 
 // allowedImporters maps a module to the only packages that may import it directly. A nil list
 // allows only test files to import the module. The packages in e2e are exempt.
 var allowedImporters = map[string][]string{
-	"github.com/hashicorp/raft":           {"minikv/coordinator/consensus", "minikv/internal/rpc", "minikv/internal/vfs/walfs"},
-	"github.com/hashicorp/raft-wal":       {"minikv/coordinator/consensus", "minikv/internal/vfs"},
-	"github.com/cockroachdb/pebble/v2":    {"minikv/coordinator/kv", "minikv/internal/vfs"},
-	"github.com/spf13/cobra":              {"minikv/cmd"},
-	"github.com/knadh/koanf":              {"minikv/cmd", "minikv/internal/config"},
-	"github.com/gorilla/mux":              {"minikv/gateway/rest"},
-	"google.golang.org/grpc":              {"minikv/internal/rpc", "minikv/internal/tracing/otlp", "minikv/cmd"},
-	"go.opentelemetry.io":                 {"minikv/internal/tracing"},
-	"minikv/internal/tracing/otlp":        {wiring},
-	"github.com/aws/aws-sdk-go-v2":        {"minikv/cmd", "minikv/internal/s3client"},
-	"github.com/go-ldap/ldap/v3":          {"minikv/internal/ldap", "minikv/e2e"},
-	"github.com/go-jose/go-jose/v4":       {"minikv/gateway/oidc"},
-	"github.com/nats-io":                  {"minikv/gateway/internal/notify/sender"},
-	"github.com/twmb/franz-go":            {"minikv/gateway/internal/notify/sender"},
-	"github.com/rabbitmq/amqp091-go":      {"minikv/gateway/internal/notify/sender"},
-	"github.com/minio/minio-go/v7":        {"minikv/e2e"},
-	"github.com/bufbuild/protocompile":    {"minikv/internal/tools"},
-	"github.com/stretchr/testify":         nil,
-	"pgregory.net/rapid":                  nil,
-	"github.com/anishathalye/porcupine":   {"minikv/e2e"},
-	"github.com/rogpeppe/go-internal":     nil,
-	"go.uber.org/goleak":                  nil,
-	"github.com/prometheus/client_golang": {"minikv/internal/telemetry", "minikv/gateway", wiring, "minikv/cmd"},
+	"github.com/hashicorp/raft":              {"minikv/coordinator/consensus", "minikv/internal/cluster/rpc", "minikv/internal/vfs/walfs"},
+	"github.com/hashicorp/raft-wal":          {"minikv/coordinator/consensus", "minikv/internal/vfs"},
+	"github.com/cockroachdb/pebble/v2":       {"minikv/coordinator/kv", "minikv/internal/vfs"},
+	"github.com/spf13/cobra":                 {"minikv/cmd"},
+	"github.com/knadh/koanf":                 {"minikv/cmd", "minikv/internal/config"},
+	"github.com/gorilla/mux":                 {"minikv/gateway/api/rest"},
+	"google.golang.org/grpc":                 {"minikv/internal/cluster/rpc", "minikv/internal/telemetry/tracing/otlp", "minikv/cmd"},
+	"go.opentelemetry.io":                    {"minikv/internal/telemetry/tracing"},
+	"minikv/internal/minio":                  minioUsers,
+	"minikv/internal/telemetry/tracing/otlp": {wiring},
+	"github.com/aws/aws-sdk-go-v2":           {"minikv/cmd", "minikv/internal/client/s3client"},
+	"github.com/go-ldap/ldap/v3":             {"minikv/internal/client/ldap", "minikv/e2e"},
+	"github.com/go-jose/go-jose/v4":          {"minikv/gateway/auth/oidc"},
+	"github.com/nats-io":                     {"minikv/gateway/events/notify/sender"},
+	"github.com/twmb/franz-go":               {"minikv/gateway/events/notify/sender"},
+	"github.com/rabbitmq/amqp091-go":         {"minikv/gateway/events/notify/sender"},
+	"github.com/minio/minio-go/v7":           {"minikv/e2e"},
+	"github.com/bufbuild/protocompile":       {"minikv/internal/tools"},
+	"github.com/stretchr/testify":            nil,
+	"pgregory.net/rapid":                     nil,
+	"github.com/anishathalye/porcupine":      {"minikv/e2e"},
+	"github.com/rogpeppe/go-internal":        nil,
+	"go.uber.org/goleak":                     nil,
+	"github.com/prometheus/client_golang":    {"minikv/internal/telemetry", "minikv/gateway", wiring, "minikv/cmd"},
 }
 
 // TestArchitecture checks the rules for which package may import which, and that packages have a
@@ -154,8 +164,6 @@ func checkLayers(t *testing.T, p pkg) {
 			t.Errorf("%s imports %s: wiring is imported by nothing", p.ImportPath, i)
 		case within(i, wiring) && !within(p.ImportPath, wiring, "minikv/cmd", "minikv/e2e"):
 			t.Errorf("%s imports %s: imports go downward", p.ImportPath, i)
-		case p.ImportPath == "minikv/internal/miniofolder" && i == "minikv/gateway/minioadmin":
-			// That package has only MinIO's formats, and imports nothing else of the gateway.
 		case within(p.ImportPath, "minikv/internal", "minikv/sigv4", "minikv/proto") && !within(p.ImportPath, wiring) && within(i, roles...):
 			t.Errorf("%s imports %s: imports go downward", p.ImportPath, i)
 		case within(i, protocols...) && p.ImportPath != "minikv/gateway":

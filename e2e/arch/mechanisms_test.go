@@ -50,7 +50,7 @@ func TestOneMechanismForEachJob(t *testing.T) {
 // create a T.
 var reservedTo = map[string]*regexp.Regexp{
 	"internal/certs": regexp.MustCompile(`\.(AppendCertsFromPEM|SystemCertPool|LoadX509KeyPair)$`),
-	"internal/httpclient": regexp.MustCompile(
+	"internal/client/httpclient": regexp.MustCompile(
 		`^http\.((Client|Transport)\{\}|DefaultClient|DefaultTransport|ProxyFromEnvironment|Get|Head|Post|PostForm)$`),
 }
 
@@ -90,27 +90,27 @@ func usedOrCreated(node ast.Node) string {
 // connectionRows maps each file that sets up HTTP connections to the beginning of its row in
 // docs/reference/connections.md.
 var connectionRows = map[string]string{
-	"cmd/minikv/client/client.go":               "Commands that use the REST API",
-	"cmd/minikv/command/healthcheck.go":         "Health checks",
-	"cmd/minikv/command/replicate_standby.go":   "`minikv ls`",
-	"cmd/minikv/command/s3connect.go":           "`minikv ls`",
-	"cmd/minikv/doctor/s3.go":                   "`minikv doctor cas`",
-	"cmd/minikv/internal/throwaway/fixtures.go": "", // stays in the process
-	"cmd/minikv/internal/buckets/slashes.go":    "", // wraps the client of s3connect.go
-	"cmd/minikv/minio/local_client.go":          "Health checks",
-	"cmd/minikv/minio/curl/curl.go":             "Built-in `curl`",
-	"cmd/minikv/minio/mc/store.go":              "", // wraps the transport of the next file
-	"cmd/minikv/minio/mc/transport.go":          "Built-in `mc`",
-	"cmd/minikv/transfer/connect.go":            "`minikv ls`",
-	"cmd/minikv/transfer/takeover.go":           "", // stays in the process
-	"gateway/internal/notify/sender/webhook.go": "Notification targets",
-	"gateway/internal/replication/service.go":   "Replication remotes",
-	"internal/acme/client.go":                   "ACME",
-	"internal/node/keyring.go":                  "Vault",
-	"internal/reach/reach.go":                   "OIDC issuers",
-	"internal/repo/target/bucket.go":            "Backup repository",
-	"internal/s3client/transport.go":            "", // its callers choose
-	"internal/tracing/otlp/client.go":           "Trace collector",
+	"cmd/minikv/client/client.go":                  "Commands that use the REST API",
+	"cmd/minikv/command/healthcheck.go":            "Health checks",
+	"cmd/minikv/command/replicate_standby.go":      "`minikv ls`",
+	"cmd/minikv/command/s3connect.go":              "`minikv ls`",
+	"cmd/minikv/doctor/s3.go":                      "`minikv doctor cas`",
+	"cmd/minikv/runcmd/fixtures.go":                "", // stays in the process
+	"cmd/minikv/bucketcmd/slashes.go":              "", // wraps the client of s3connect.go
+	"cmd/minikv/minio/local_client.go":             "Health checks",
+	"cmd/minikv/minio/curl/curl.go":                "Built-in `curl`",
+	"cmd/minikv/minio/mc/store.go":                 "", // wraps the transport of the next file
+	"cmd/minikv/minio/mc/transport.go":             "Built-in `mc`",
+	"cmd/minikv/transfer/connect.go":               "`minikv ls`",
+	"cmd/minikv/transfer/takeover.go":              "", // stays in the process
+	"gateway/events/notify/sender/webhook.go":      "Notification targets",
+	"gateway/replication/service.go":               "Replication remotes",
+	"internal/node/acme/client.go":                 "ACME",
+	"internal/node/keyring.go":                     "Vault",
+	"internal/client/egress/egress.go":             "OIDC issuers",
+	"internal/storage/backuprepo/target/bucket.go": "Backup repository",
+	"internal/client/s3client/transport.go":        "", // its callers choose
+	"internal/telemetry/tracing/otlp/client.go":    "Trace collector",
 }
 
 // checkProxies compares the documented use of proxies with the options in the source. The tests of
@@ -140,16 +140,16 @@ func checkProxies(t *testing.T, files map[string]*ast.File) {
 // textMatchers lists the functions that may examine the text of an error, because it has no type.
 var textMatchers = []string{
 	// The text comes from another node, which may run an older release.
-	"internal/rpc.WhySilent", "internal/rpc.isUnknownMethod", "internal/space.IsFreeing", "internal/space.IsGrowingDelete",
+	"internal/cluster/rpc.WhySilent", "internal/cluster/rpc.isUnknownMethod", "internal/storage/space.IsFreeing", "internal/storage/space.IsGrowingDelete",
 	// The text is a refusal that the metadata stores.
-	"internal/object.RefusalOf", "gateway/internal/standbyapi.withProtocolCode",
+	"internal/object.RefusalOf", "gateway/api/standbyapi.withProtocolCode",
 	// The text comes from a library, or from another kind of server.
-	"internal/rpc/raftnet.isUnreadSnapshot",
-	"cmd/minikv/bench.Error", "cmd/minikv/command.hint", "internal/config.explainYAML", "internal/ldap.tlsError",
+	"internal/cluster/rpc/raftnet.isUnreadSnapshot",
+	"cmd/minikv/bench.Error", "cmd/minikv/command.hint", "internal/config.explainYAML", "internal/client/ldap.tlsError",
 	"coordinator/consensus.isTransferTimeout", "coordinator/consensus.isTransferUnreachable",
-	"coordinator/consensus.unreachable", "internal/s3client.region",
+	"coordinator/consensus.unreachable", "internal/client/s3client.region",
 	// The text is only reworded or displayed.
-	"internal/monitor.parseConsoleLine", "internal/node/setup.refuse",
+	"internal/telemetry/monitor.parseConsoleLine", "internal/node/setup.refuse",
 }
 
 func checkErrorTexts(t *testing.T, files map[string]*ast.File) {

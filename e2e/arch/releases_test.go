@@ -34,8 +34,8 @@ var levelNumber = regexp.MustCompile(`\b[lL]evel[A-Z]\w* += (\d+)|[lL]evel(?:\(\
 // the floor. Level 1 is the lowest that a valid entry has.
 func TestOnlyOldRulesKnowOldLevels(t *testing.T) {
 	exempt := map[string]string{
-		"coordinator/meta/old_rules.go":    "it has the rules for old logs",
-		"gateway/internal/sites/client.go": "the other site of a pair can be 0.6.0 at any level",
+		"coordinator/meta/old_rules.go":            "it has the rules for old logs",
+		"gateway/replication/standbyrpc/client.go": "the other site of a pair can be 0.6.0 at any level",
 	}
 	for name := range productFiles(t) {
 		if exempt[name] != "" {

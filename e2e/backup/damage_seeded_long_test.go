@@ -22,7 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var damageSeed = flag.Uint64("damage.seed", 0, "seed that chooses the damaged files and bytes; 0: that of MINIKV_TEST_SEED")

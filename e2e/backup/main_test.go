@@ -1,7 +1,7 @@
 //go:build e2e
 
-// Package backup tests the backups of a whole store in a repository, and their restores, with the
-// real binary.
+// Package backupfile tests the backups of a whole store in a repository, and their restores, with
+// the real binary.
 //
 // The package has only tests. Begin reading at main_test.go, which has their helpers.
 package backup

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // The comparison with restic uses backupObjects random objects of 1 MiB.
@@ -169,7 +169,7 @@ func (b *backupBench) addedMemory(f func()) float64 {
 	running, finished := context.WithCancel(context.Background())
 	go func() { defer finished(); f() }()
 	peak := before
-	for pace.Sleep(running, 20*time.Millisecond) == nil {
+	for throttle.Sleep(running, 20*time.Millisecond) == nil {
 		now, readErr := privateMiB(pid)
 		peak, err = max(peak, now), cmp.Or(err, readErr)
 	}

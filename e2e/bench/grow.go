@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"minikv/cmd/minikv/bench"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // These constants set what is measured at each reported object count. The puts are the last tenth
@@ -156,7 +156,7 @@ func (s *store) awaitCompactions(ctx context.Context) error {
 			return err
 		}
 		before = now
-		if err := pace.Sleep(ctx, period); err != nil {
+		if err := throttle.Sleep(ctx, period); err != nil {
 			return err
 		}
 	}

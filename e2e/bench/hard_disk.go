@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // diskLayout is a row of -hard-disk: a store on one or more model disks.
@@ -164,7 +164,7 @@ func (r *diskRun) measure(ctx context.Context) error {
 	if err := r.report(ctx, large); err != nil {
 		return err
 	}
-	if err := pace.Sleep(ctx, settleTime); err != nil {
+	if err := throttle.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
 	large.method, small.method = http.MethodGet, http.MethodGet

@@ -21,8 +21,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
 
-	"minikv/gateway/minioadmin"
-	"minikv/internal/pace"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -152,7 +152,7 @@ func (b *folderBench) importFrom(ctx context.Context, from string) (seconds, pea
 	// The peak that wait4 reports would include the memory of this process.
 	running, finished := context.WithCancel(context.Background())
 	go func() { defer finished(); err = cmd.Wait() }()
-	for pace.Sleep(running, 20*time.Millisecond) == nil {
+	for throttle.Sleep(running, 20*time.Millisecond) == nil {
 		now, _ := privateMiB(cmd.Process.Pid) // The process may just have ended.
 		peakMiB = max(peakMiB, now)
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // networkRow is a measurement on a new cluster whose nodes are in network namespaces.
@@ -137,7 +137,7 @@ func (o *options) measureNetworkRow(ctx context.Context, of spec, r networkRow) 
 	if err := c.start(ctx); err != nil {
 		return nil, err
 	}
-	if err := pace.Sleep(ctx, o.rest); err != nil {
+	if err := throttle.Sleep(ctx, o.rest); err != nil {
 		return nil, err
 	}
 	if err := c.putLeaderFirst(ctx); err != nil {

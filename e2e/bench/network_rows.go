@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/e2e/internal/wan"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -35,7 +35,7 @@ func measureParts(ctx context.Context, c *cluster) ([]string, error) {
 	var senders sync.WaitGroup
 	for i := range parts {
 		senders.Go(func() {
-			if pace.Sleep(ctx, time.Duration(i)*stagger) != nil || c.nodes[1].putNew(ctx, 8<<20) != nil {
+			if throttle.Sleep(ctx, time.Duration(i)*stagger) != nil || c.nodes[1].putNew(ctx, 8<<20) != nil {
 				failed.Add(1)
 			}
 		})
@@ -149,7 +149,7 @@ func timeRequests(ctx context.Context, clients, each int, request func(context.C
 	group, ctx := errgroup.WithContext(ctx)
 	for client := range clients {
 		group.Go(func() error {
-			if err := pace.Sleep(ctx, farRoundTrip*time.Duration(client)/time.Duration(clients)); err != nil {
+			if err := throttle.Sleep(ctx, farRoundTrip*time.Duration(client)/time.Duration(clients)); err != nil {
 				return err
 			}
 			for i := range each {
@@ -187,7 +187,7 @@ func measureFarReplica(ctx context.Context, c *cluster) ([]string, error) {
 			return nil, err
 		}
 		times = append(times, time.Since(began))
-		if err := pace.Sleep(ctx, pause); err != nil {
+		if err := throttle.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
 	}
@@ -201,7 +201,7 @@ func measureCodedGet(ctx context.Context, c *cluster) ([]string, error) {
 	}
 	c.setRoundTrips(100*time.Millisecond, c.nodes...)
 	c.setLines(wan.Line{UpMbit: 100, DownMbit: 100, Buffer: routerBuffer})
-	if err := pace.Sleep(ctx, settleTime); err != nil {
+	if err := throttle.Sleep(ctx, settleTime); err != nil {
 		return nil, err
 	}
 	got := bytes.NewBuffer(make([]byte, 0, len(data)+bytes.MinRead))
@@ -222,10 +222,10 @@ const settleTime = 5 * time.Second
 func measureIdle(ctx context.Context, c *cluster) ([]string, error) {
 	const watched, month = time.Minute, 30 * 24 * time.Hour
 	c.setRoundTrips(100*time.Millisecond, c.nodes...)
-	if err := pace.Sleep(ctx, settleTime); err != nil {
+	if err := throttle.Sleep(ctx, settleTime); err != nil {
 		return nil, err
 	}
 	before := c.Bytes()
-	err := pace.Sleep(ctx, watched)
+	err := throttle.Sleep(ctx, watched)
 	return []string{fmt.Sprintf("%.1f GB", float64(c.Bytes()-before)*float64(month/watched)/1e9)}, err
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/cmd/minikv/bench"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // peakLoad first fills the memtables and caches with small objects, and then the buffers for bodies
@@ -46,7 +46,7 @@ func (o *options) measurePeak(ctx context.Context, of spec) error {
 	if err != nil {
 		return err
 	}
-	if err := pace.Sleep(ctx, idleFor); err != nil {
+	if err := throttle.Sleep(ctx, idleFor); err != nil {
 		return err
 	}
 	idle, err := privateMiB(stores[0].processes[0].Process.Pid)

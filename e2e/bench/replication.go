@@ -14,7 +14,7 @@ import (
 
 	"minikv/cmd/minikv/bench"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -121,7 +121,7 @@ func (s *store) putAt(ctx context.Context, r row, rate float64, length time.Dura
 // highestLag samples the store's replication lag until ctx is done, and keeps the maximum in
 // seconds.
 func (s *store) highestLag(ctx context.Context, seconds *float64) error {
-	for pace.Sleep(ctx, 250*time.Millisecond) == nil {
+	for throttle.Sleep(ctx, 250*time.Millisecond) == nil {
 		text, err := get(context.WithoutCancel(ctx), s.rest[0], "/admin/v1/"+ops.ReplicateStatus.Name)
 		var a ops.ReplicationAnswer
 		if err == nil {

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // slowLoad is a row of -slow-clients. Its clients begin spread over slowRamp.
@@ -100,7 +100,7 @@ func timeUntil(ctx context.Context, request func() error) (times []time.Duration
 			failed++
 		}
 		times = append(times, time.Since(began))
-		if pace.Sleep(ctx, fastEvery) != nil {
+		if throttle.Sleep(ctx, fastEvery) != nil {
 			return times, failed
 		}
 	}
@@ -124,7 +124,7 @@ func (l slowLoad) run(ctx context.Context, bucket string, data []byte) int64 {
 			if l.method == http.MethodPut {
 				q.url, q.body, q.length = fmt.Sprint(bucket, i), link, len(data)
 			}
-			err := pace.Sleep(ctx, slowRamp*time.Duration(i)/time.Duration(l.clients))
+			err := throttle.Sleep(ctx, slowRamp*time.Duration(i)/time.Duration(l.clients))
 			if err == nil {
 				err = sendSigned(ctx, client, q, link)
 			}
@@ -158,7 +158,7 @@ type slowLink struct {
 }
 
 func (l *slowLink) carry(n int) error {
-	return pace.Sleep(l.ctx, time.Duration(n)*time.Second/time.Duration(l.perSecond))
+	return throttle.Sleep(l.ctx, time.Duration(n)*time.Second/time.Duration(l.perSecond))
 }
 
 func (l *slowLink) Read(p []byte) (int, error) {

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/cmd/minikv/bench"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // turn is one measurement of one store, or the sum of several.
@@ -214,7 +214,7 @@ func (s *series) loadApply(ctx context.Context, op bench.Op, length time.Duratio
 	for {
 		seconds, begin := max(s.profileSeconds, int(length.Seconds()+1.5)), time.Now()
 		wait := s.store.profileCPU(ctx, seconds)
-		_ = pace.Sleep(ctx, 50*time.Millisecond) // There is no signal that the profiles have started.
+		_ = throttle.Sleep(ctx, 50*time.Millisecond) // There is no signal that the profiles have started.
 		t, err := s.load(ctx, op, length)
 		took := time.Since(begin).Seconds()
 		s.profileSeconds = int(took*1.3) + 1

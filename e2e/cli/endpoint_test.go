@@ -14,7 +14,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestS3PortOfAnotherStoreIsRefused imitates a container with remapped ports: on the host, the port

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestObjectCommandsAgreeWithAWS gives the same command lines to minikv and to aws s3, each with a

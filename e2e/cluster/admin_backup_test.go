@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/memnet"
 	"minikv/e2e/internal/site"
-	"minikv/internal/disks"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
 	"minikv/internal/ops"
 )
 
@@ -65,7 +65,7 @@ func (x *adminSuite) backup(t *testing.T) {
 	var file download
 	_, err := x.Admin.Operate(t.Context(), ops.Backup.Spec, nil, &file)
 	require.NoError(t, err)
-	r, err := backup.NewReader(bytes.NewReader(file.Bytes()))
+	r, err := backupfile.NewReader(bytes.NewReader(file.Bytes()))
 	require.NoError(t, err)
 	st := site.Do(t, x.Site, ops.Status, nil)
 	require.Equal(t, st.Cluster, r.Header.Cluster)

@@ -16,8 +16,8 @@ import (
 	"minikv/e2e/internal/memnet"
 	"minikv/e2e/internal/site"
 	"minikv/internal/certs"
-	"minikv/internal/rpc/raftnet"
-	"minikv/internal/rpc/secure"
+	"minikv/internal/cluster/rpc/raftnet"
+	"minikv/internal/cluster/rpc/secure"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )

@@ -16,7 +16,7 @@ import (
 	"minikv/e2e/internal/memnet"
 	"minikv/e2e/internal/site"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // TestTransferToAStalledNodeDoesNotStart stalls the Raft traffic to a follower of an idle cluster.
@@ -61,7 +61,7 @@ func TestTransferToAStalledNodeDoesNotStart(t *testing.T) {
 }
 
 // raftProxy forwards the connections to a node's Raft port.
-type raftProxy struct{ stalled pace.Mutex }
+type raftProxy struct{ stalled throttle.Mutex }
 
 // stall holds back the bytes that are sent to the node, until resume is called or the test ends.
 func (p *raftProxy) stall(t *testing.T) (resume func()) {

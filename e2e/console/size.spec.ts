@@ -4,7 +4,7 @@ import { expect, signIn, test } from "./harness/test";
 test("the first page has at most 150 KB compressed, and all pages 500 KB", async ({ page, store }) => {
   await signIn(page, store.first.consoleURL);
   await expect(page.getByRole("region", { name: "Throughput" })).toBeVisible();
-  const assets = readdirSync(`${process.env.MINIKV_CONSOLE_DIR ?? "../../gateway/internal/console/dist"}/assets`);
+  const assets = readdirSync(`${process.env.MINIKV_CONSOLE_DIR ?? "../../gateway/api/console/dist"}/assets`);
   const [first, all] = await page.evaluate(async (names) => {
     const transferred = () => {
       const entries = performance.getEntries().filter((e) => e instanceof PerformanceResourceTiming);

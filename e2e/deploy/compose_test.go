@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"minikv/internal/config"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // composeVariables holds values for the environment variables that a user of the compose files must

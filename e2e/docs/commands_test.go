@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // notRun maps the prefix of each documented command that TestDocumentedCommands skips to the

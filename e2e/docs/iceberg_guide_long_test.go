@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestIcebergGuide runs the guide with PyIceberg. Its query must find the same row at first, after

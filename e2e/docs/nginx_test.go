@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // nginxMain is the main configuration file of nginx. It includes the documented file as Debian's

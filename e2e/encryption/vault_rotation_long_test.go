@@ -5,7 +5,7 @@ package encryption
 import (
 	"testing"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestRotationWithARealVault is like TestVaultRotationAndAccounts, but uses a real Vault server

@@ -21,7 +21,7 @@ import (
 	"minikv/e2e/internal/operator"
 	"minikv/e2e/internal/s3server"
 	"minikv/e2e/internal/s3test"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // varyingFields lists the fields of an event whose values differ between any two servers. The test

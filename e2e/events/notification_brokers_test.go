@@ -37,7 +37,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/eventtest"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 const brokerPassword = "broker-t0ps3cret"

@@ -20,7 +20,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
 	"minikv/e2e/internal/s3test"
-	"minikv/internal/changestream"
+	"minikv/gateway/events/changestream"
 )
 
 // startLineReader starts a program that runs until the test ends, or for at most three minutes. It

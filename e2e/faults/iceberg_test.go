@@ -12,7 +12,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/icebergtest"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var icebergKills = flag.Int("iceberg.kills", 2, "how many leaders are killed while writers commit to Iceberg tables")

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var killRounds = flag.Int("kill.rounds", 5, "how often the kill test kills the server")

@@ -16,7 +16,7 @@ import (
 
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var (

@@ -15,7 +15,7 @@ import (
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
 	"minikv/e2e/history/s3store"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var (

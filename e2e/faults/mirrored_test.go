@@ -19,7 +19,7 @@ import (
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // mirror is a cluster of two sides and a witness.

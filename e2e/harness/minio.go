@@ -9,8 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/minioadmin"
-	"minikv/internal/testenv"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/testutil/testenv"
 )
 
 // StartMinIO starts a real MinIO server for the test. The script .ci/run installs its binary.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // InMountNamespace reports whether the test is running in its own mount namespace. If it is not, it

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Network simulates the network between the processes of a cluster. Every address that a node
 // advertises belongs to one of its TCP proxies. A proxy learns the connecting node's name from the
-// first bytes of the handshake (package internal/rpc/secure), so faults can be set for each pair of
-// nodes and each direction.
+// first bytes of the handshake (package internal/cluster/rpc/secure), so faults can be set for each
+// pair of nodes and each direction.
 //
 // A cut link loses no data. It holds the data back until the link heals, as TCP retransmission
 // would. It also does not close connections, because a FIN or RST packet could not cross the link
@@ -164,8 +164,8 @@ func (n *Network) proxy(to, target string, in net.Conn) {
 	both.Wait()
 }
 
-// These describe the client's hello in package internal/rpc/secure: the length of its fixed part,
-// and the offset of the byte that holds the length of the node's name.
+// These describe the client's hello in package internal/cluster/rpc/secure: the length of its fixed
+// part, and the offset of the byte that holds the length of the node's name.
 const (
 	helloLen           = 48
 	helloNameLenOffset = 11
@@ -215,7 +215,7 @@ func (l *link) wait(ctx context.Context, bytes int) error {
 	for {
 		f, changed := l.state()
 		if !f.Cut {
-			return pace.Sleep(ctx, l.reserve(f.PerSecond, bytes))
+			return throttle.Sleep(ctx, l.reserve(f.PerSecond, bytes))
 		}
 		select {
 		case <-changed:
@@ -288,7 +288,7 @@ func (l *link) pipe(ctx context.Context, dst net.Conn, src io.Reader) {
 
 func (l *link) deliver(ctx context.Context, dst net.Conn, p packet) error {
 	f, _ := l.state()
-	if err := pace.Sleep(ctx, time.Until(p.at.Add(f.Delay))); err != nil {
+	if err := throttle.Sleep(ctx, time.Until(p.at.Add(f.Delay))); err != nil {
 		return err
 	}
 	if err := l.wait(ctx, len(p.bytes)); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/smithy-go"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Noise returns n incompressible pseudo-random bytes, which depend only on the seed.
@@ -66,7 +66,7 @@ func RequireStatus(t *testing.T, err error, want int, code string) {
 }
 
 // Pause sleeps for d, or until ctx is done.
-func Pause(ctx context.Context, d time.Duration) { _ = pace.Sleep(ctx, d) }
+func Pause(ctx context.Context, d time.Duration) { _ = throttle.Sleep(ctx, d) }
 
 // Repeat returns a reader of n bytes that repeats block. It is seekable, so that the SDK can sign
 // it.

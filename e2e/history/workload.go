@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Weights sets the relative frequency of each operation. The zero value selects a default mix of
@@ -135,7 +135,7 @@ func (c *client) rest(ctx context.Context, o Outcome) {
 	case c.w.Pause > 0:
 		d = rand.N(c.w.Pause)
 	}
-	_ = pace.Sleep(ctx, d) // the caller checks ctx
+	_ = throttle.Sleep(ctx, d) // the caller checks ctx
 }
 
 // learn remembers the values that an operation has seen or written, for later If-Match conditions.

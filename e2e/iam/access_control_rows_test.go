@@ -16,8 +16,8 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
+	"minikv/gateway/api/rest"
 	"minikv/gateway/identity"
-	"minikv/gateway/rest"
 	"minikv/gateway/s3"
 	"minikv/internal/ops"
 )

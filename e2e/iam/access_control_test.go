@@ -29,7 +29,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/fakeldap"
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/sigv4"
 )
 
@@ -86,8 +86,8 @@ func (v *victim) checkRefusal(p probe, who testCaller) {
 	if p.audience < who.audience && !got.isRefusal(p, who) {
 		v.T.Errorf("%s as %s is not refused: %s", p.name, who.Name, got)
 	}
-	// The metrics endpoint needs no credentials on loopback. The tests of gateway/rest check that it
-	// refuses other addresses.
+	// The metrics endpoint needs no credentials on loopback. The tests of gateway/api/rest check that
+	// it refuses other addresses.
 	onLoopback := p.target == "/metrics"
 	if leak := secretPattern.FindString(got.text); leak != "" && !strings.Contains(p.target+p.body, leak) && !onLoopback {
 		v.T.Errorf("%s as %s reveals %s: %s", p.name, who.Name, leak, got)

@@ -19,7 +19,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/identity"
-	"minikv/internal/bulk"
+	"minikv/internal/ops/bulk"
 )
 
 // adminAPI is a fixture for the admin operations of the REST API. The account owner has the buckets

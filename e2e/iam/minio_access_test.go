@@ -13,7 +13,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/metadata"
-	"minikv/internal/storesettings"
+	"minikv/internal/meta/storesettings"
 )
 
 // accessStore has the buckets bkt, hidden and last, and a user without a policy.

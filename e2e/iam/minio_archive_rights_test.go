@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 func sendArchive(p *inproc.Store, who inproc.Caller, method, path string, body []byte, into any) error {

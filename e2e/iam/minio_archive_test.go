@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // TestMinIOArchives checks that importing an export of `mc admin cluster` restores a deleted user

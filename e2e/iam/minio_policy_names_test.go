@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/ops"
 )
 

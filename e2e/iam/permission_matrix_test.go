@@ -12,7 +12,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/rest"
+	"minikv/gateway/api/rest"
 	"minikv/gateway/s3"
 )
 
@@ -151,7 +151,7 @@ var s3Permissions = map[string]wantResponses{
 	"PostObject":                                       ownerOnly("204"),
 }
 
-// restPermissions has a row for each route of gateway/rest's table.
+// restPermissions has a row for each route of gateway/api/rest's table.
 var restPermissions = map[string]wantResponses{
 	"GET /":                       openToAll,
 	"HEAD /":                      openToAll,

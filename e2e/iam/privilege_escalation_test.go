@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
 )
 
 // TestNoPrivilegeEscalation checks that callers cannot gain rights through restricted keys,
@@ -78,9 +78,9 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 		require.Eventually(t, func() bool { return get() == "400 InvalidToken" }, time.Minute, 50*time.Millisecond)
 	})
 	t.Run("who has the ring's key is not root by that", func(t *testing.T) {
-		made := callers.Session{AccessKey: "ASIAMADE", Secret: "secret", Of: "inproc-id", Account: "inproc-id", Began: 1 << 40, Expires: time.Now().Add(time.Hour).Unix()}
+		made := credcache.Session{AccessKey: "ASIAMADE", Secret: "secret", Of: "inproc-id", Account: "inproc-id", Began: 1 << 40, Expires: time.Now().Add(time.Hour).Unix()}
 		for _, base := range []string{"", inproc.OtherKey} {
-			made.Base, made.BaseHash = base, callers.HashSecret(inproc.OtherSecret)
+			made.Base, made.BaseHash = base, credcache.HashSecret(inproc.OtherSecret)
 			token, err := made.Token(t.Context(), p.Ring)
 			require.NoError(t, err)
 			require.Equal(t, "400 InvalidToken", x.Send(p.URL, inproc.Caller{Name: "", Key: made.AccessKey, Secret: made.Secret}, "GET", "/bucket/k", "", "X-Amz-Security-Token", token))

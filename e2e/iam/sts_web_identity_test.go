@@ -27,7 +27,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/audit"
+	"minikv/gateway/server/audit"
 )
 
 // issuer is a fake OpenID Connect provider on a loopback port.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/callers"
+	"minikv/gateway/auth/credcache"
 )
 
 // TestUsers checks that IAM users may do what their policies allow, and that a change takes effect
@@ -106,8 +106,8 @@ func TestSessions(t *testing.T) {
 	require.Equal(t, "400 InvalidToken", as(session, token, "GET", ""))
 
 	for life, want := range map[time.Duration]string{time.Hour: "200", -time.Second: "400 ExpiredToken"} {
-		s := callers.Session{AccessKey: "ASIA1", Secret: "secret", Of: "inproc-id", Account: "inproc-id", Base: inproc.RootKey,
-			BaseHash: callers.HashSecret(inproc.RootSecret), Expires: time.Now().Add(life).Unix()}
+		s := credcache.Session{AccessKey: "ASIA1", Secret: "secret", Of: "inproc-id", Account: "inproc-id", Base: inproc.RootKey,
+			BaseHash: credcache.HashSecret(inproc.RootSecret), Expires: time.Now().Add(life).Unix()}
 		token, err := s.Token(t.Context(), p.Ring)
 		require.NoError(t, err)
 		require.Equal(t, want, as(inproc.Caller{Name: "", Key: s.AccessKey, Secret: s.Secret}, token, "GET", ""))

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/internal/changestream"
+	"minikv/gateway/events/changestream"
 )
 
 // changesAfter reads the change feed of bkt as who, with query appended to the URL. It returns the

@@ -21,7 +21,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/icebergtest"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -29,11 +29,11 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/gateway"
+	"minikv/gateway/api/rest"
 	"minikv/gateway/identity"
-	"minikv/gateway/rest"
 	"minikv/gateway/s3"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/sigv4"
 )
 
@@ -76,7 +76,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 		return b.ReadCloser.Read(p)
 	}
 	if b.left == 0 {
-		if err := pace.Sleep(b.ctx, time.Second); err != nil {
+		if err := throttle.Sleep(b.ctx, time.Second); err != nil {
 			return 0, err
 		}
 		b.left = b.step

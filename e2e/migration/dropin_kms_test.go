@@ -13,7 +13,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/testutil/foldertest"
 )
 
 var kmsKeyName, _, _ = strings.Cut(foldertest.KMSKey, ":")

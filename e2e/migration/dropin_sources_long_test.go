@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestSourcesMatchMinIO gives a real MinIO and minikv the same conflicting settings. Each source

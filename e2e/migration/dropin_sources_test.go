@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/s3client"
-	"minikv/internal/testenv"
+	"minikv/internal/client/s3client"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestMixedCredentialsAreRefusedAsByMinIO(t *testing.T) {

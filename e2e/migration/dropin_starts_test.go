@@ -19,7 +19,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func storeSettings(t *testing.T, n *harness.Node) (s ops.StoreSettings) {

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/testutil/foldertest"
 )
 
 // sampleFolder has a user, a versioned bucket, and one with the name of the REST API's bucket.

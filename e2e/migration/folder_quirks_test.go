@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/testutil/foldertest"
 )
 
 func TestTakeoverKeepsWhatOnlyMinIOAllows(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
+	"minikv/internal/testutil/foldertest"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/testutil/foldertest"
 )
 
 func TestStartOnFolderTakesItOverOnce(t *testing.T) {

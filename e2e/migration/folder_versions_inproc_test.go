@@ -16,7 +16,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/origin"
 	"minikv/internal/digest"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/testutil/foldertest"
 )
 
 // newFolderTarget returns a bucket whose keys are in MinIO's folder, each with the given versions.

@@ -22,7 +22,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
 	"minikv/e2e/internal/s3test"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // putOddKeys tries to write the oddKeys to a MinIO bucket, and returns how many of them MinIO

@@ -15,7 +15,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
 	"minikv/e2e/internal/s3test"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // TestUsersFromMinIO checks that users who are imported from a real MinIO server keep their access

@@ -19,7 +19,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 func TestImportOfProperties(t *testing.T) {

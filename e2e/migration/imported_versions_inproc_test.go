@@ -15,8 +15,8 @@ import (
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
-	imported "minikv/internal/miniofolder/importtest"
 	"minikv/internal/object"
+	imported "minikv/internal/testutil/importtest"
 	"minikv/proto/metapb"
 )
 

@@ -24,8 +24,8 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/testutil/foldertest"
 )
 
 // slashClient sends requests whose paths no SDK has cleaned.

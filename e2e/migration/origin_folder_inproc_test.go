@@ -24,9 +24,9 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway/origin"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
+	"minikv/internal/testutil/foldertest"
 )
 
 // folderStore is a store whose buckets have a MinIO folder as their origin. No worker runs.

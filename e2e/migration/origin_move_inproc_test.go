@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
+	"minikv/internal/testutil/foldertest"
 	"minikv/proto/metapb"
 )
 

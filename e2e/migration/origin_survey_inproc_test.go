@@ -13,8 +13,8 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/gateway/origin"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/testutil/foldertest"
 )
 
 // requireMoveWaits runs a pass over the bucket "data", which must leave the folder as it is.

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/gateway/origin"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
+	"minikv/internal/testutil/foldertest"
 )
 
 // laterVersion returns a version that is newer than the takeover. Number 0 is the null version.

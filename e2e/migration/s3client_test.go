@@ -26,9 +26,9 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/replicated"
 	"minikv/e2e/internal/s3server"
+	"minikv/internal/client/s3client"
 	"minikv/internal/ops"
-	"minikv/internal/s3client"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // product describes a running S3 server, and the optional S3 features that it supports.

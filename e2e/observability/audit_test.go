@@ -25,7 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/gateway/audit"
+	"minikv/gateway/server/audit"
 )
 
 // readAuditLog parses an audit log file. It fails the test if a line is incomplete or has an

@@ -24,10 +24,10 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/site"
-	"minikv/gateway/minioadmin"
-	"minikv/internal/miniofolder/importtest"
-	"minikv/internal/miniofolder/keystream"
+	"minikv/internal/minio/keystream"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
+	"minikv/internal/testutil/importtest"
 	"minikv/sigv4"
 )
 

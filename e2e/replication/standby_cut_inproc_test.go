@@ -26,7 +26,7 @@ import (
 	"minikv/e2e/internal/memnet"
 	"minikv/e2e/internal/site"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var cutSeeds = flag.Int("cut.seeds", 1, "how many seeds each variant of TestSimulatedCut runs")

@@ -12,7 +12,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/accesslog"
+	"minikv/gateway/server/accesslog"
 )
 
 // TestAccessLogsSurviveRequestsToOtherBuckets checks that a flood of requests for nonexistent

@@ -14,7 +14,7 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/accesslog"
+	"minikv/gateway/server/accesslog"
 )
 
 // logLine is the regular expression that AWS documents for parsing server access logs with Athena.

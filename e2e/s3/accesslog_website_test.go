@@ -16,8 +16,8 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/audit"
-	"minikv/gateway/rates"
+	"minikv/gateway/ratelimit"
+	"minikv/gateway/server/audit"
 )
 
 // TestWebsiteRequestsAreLoggedAndRateLimited checks that website requests appear in the server's
@@ -29,7 +29,7 @@ func TestWebsiteRequestsAreLoggedAndRateLimited(t *testing.T) {
 	audits, err := audit.Open(audit.Options{File: file, Log: zap.NewNop()})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, audits.Close()) })
-	bounds := rates.New()
+	bounds := ratelimit.New()
 	x, _ := startLogging(t, func(c *gateway.Options) {
 		c.Websites, c.Rates, c.Audit, c.Log = []string{"web.test"}, bounds, audits, zap.New(core)
 	})
@@ -88,7 +88,7 @@ func TestWebsiteRequestsAreLoggedAndRateLimited(t *testing.T) {
 	require.Equal(t, 403, visit("/old/k").StatusCode)
 	put("/bkt?requestPayment", inproc.S3Bodies["PutBucketRequestPayment"])
 
-	bounds.Set([]rates.Rate{{Bucket: true, Name: "bkt", Requests: 1}})
+	bounds.Set([]ratelimit.Rate{{Bucket: true, Name: "bkt", Requests: 1}})
 	for range 1000 {
 		if a := visit("/"); a.StatusCode != 200 {
 			require.Equal(t, 503, a.StatusCode)

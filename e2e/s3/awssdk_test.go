@@ -25,7 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // bothTransports runs suite once over HTTP and once over TLS, because SDKs send trailing checksums

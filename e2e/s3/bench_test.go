@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/door"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/server/httpserver"
+	"minikv/internal/policy"
 	"minikv/sigv4"
 )
 
@@ -55,9 +55,9 @@ func benchGet(p *inproc.Store, b *testing.B, callers []inproc.Caller) {
 	client, err := net.Dial("tcp", l.Addr().String())
 	require.NoError(b, err)
 	defer func() { _ = client.Close() }()
-	guarded, err := door.Guard(l, nil, 0).Accept()
+	guarded, err := httpserver.Guard(l, nil, 0).Accept()
 	require.NoError(b, err)
-	ctx := door.ConnContext(context.Background(), guarded)
+	ctx := httpserver.ConnContext(context.Background(), guarded)
 	requests := make([]*http.Request, len(callers))
 	for i, who := range callers {
 		requests[i], err = http.NewRequest("GET", p.URL+"/bucket/k", http.NoBody)

@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // browserLimit is how long the test waits for the page's report before it kills the browser.

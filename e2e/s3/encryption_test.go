@@ -22,7 +22,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"

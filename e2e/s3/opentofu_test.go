@@ -22,7 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestOpenTofu applies a bucket module with the real AWS provider, configured as

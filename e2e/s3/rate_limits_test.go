@@ -10,14 +10,14 @@ import (
 
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/rates"
+	"minikv/gateway/ratelimit"
 )
 
 // TestRateLimits checks that a caller who exceeds its request rate gets 503 with Retry-After, while
 // other callers are unaffected. A transfer with a bandwidth limit arrives intact.
 func TestRateLimits(t *testing.T) {
 	p := inproc.Start(t, func(cfg *gateway.Options) {
-		cfg.Rates = rates.New(rates.Rate{Name: inproc.OtherKey, Requests: 1}, rates.Rate{Name: inproc.ThirdKey, Bytes: 64 << 20})
+		cfg.Rates = ratelimit.New(ratelimit.Rate{Name: inproc.OtherKey, Requests: 1}, ratelimit.Rate{Name: inproc.ThirdKey, Bytes: 64 << 20})
 	})
 	p.Bucket()
 	x := &inproc.Sender{Store: p, T: t}

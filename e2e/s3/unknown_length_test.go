@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestUploadsOfUnknownLength checks that a body without a Content-Length, such as one piped into

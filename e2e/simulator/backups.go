@@ -13,8 +13,8 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/node/backups"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
-	"minikv/internal/repo/target"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/backuprepo/target"
 	"minikv/internal/vfs"
 )
 
@@ -100,7 +100,7 @@ func (r *repository) acknowledge(id string) {
 }
 
 // openRepository opens the repository in files, without the faults of a connection.
-func (s *sim) openRepository(files vfs.FS) *repo.Repository {
+func (s *sim) openRepository(files vfs.FS) *backuprepo.Repository {
 	settings := &config.Backup{To: target.Location{Dir: repositoryPath}, PasswordFile: passphraseFile}
 	opened, err := backups.Open(context.Background(), settings, target.Access{FS: files})
 	s.must(err, "opening the repository")
@@ -196,10 +196,10 @@ func (r *repository) checkBackups(deep bool) {
 	}
 }
 
-func (s *sim) verifyBackup(opened *repo.Repository, id string, deep bool) (*backups.Verified, []backups.Finding) {
+func (s *sim) verifyBackup(opened *backuprepo.Repository, id string, deep bool) (*backups.Verified, []backups.Finding) {
 	var findings []backups.Finding
 	v, err := backups.Verify(context.Background(), opened, backups.VerifyOptions{
-		Backup: id, Deep: deep, FS: vfs.NewMem(), Scratch: "/scratch", Started: func(*repo.Checker, int64) {},
+		Backup: id, Deep: deep, FS: vfs.NewMem(), Scratch: "/scratch", Started: func(*backuprepo.Checker, int64) {},
 		Report: func(f backups.Finding) error { findings = append(findings, f); return nil },
 	})
 	s.must(err, "verifying the backup "+id)

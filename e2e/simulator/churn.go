@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 )
 
 // This file ages a store. The clients of a few more buckets do little but overwrite objects, so

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // The counters of conversions.
@@ -21,7 +21,7 @@ const (
 // done. Clients must not notice that (I25), so the model does not change. It runs during storms, so
 // its commands are allowed to fail.
 func (s *sim) convertObjects(ctx context.Context, rng *rand.Rand) {
-	for pace.Sleep(ctx, time.Duration(5+rng.IntN(20))*time.Second) == nil {
+	for throttle.Sleep(ctx, time.Duration(5+rng.IntN(20))*time.Second) == nil {
 		a, err := call(s.home.gateway(), requestMax, ops.PoolList, nil)
 		if err != nil {
 			continue

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/changestream"
+	"minikv/gateway/events/changestream"
 	"minikv/internal/ops"
 )
 

@@ -9,11 +9,11 @@ import (
 	"syscall"
 	"time"
 
-	"minikv/gateway"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/foldertest"
-	"minikv/internal/miniofolder/takeover"
+	"minikv/gateway/takeover"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/minio/setupimport"
 	"minikv/internal/ops"
+	"minikv/internal/testutil/foldertest"
 )
 
 // A single process can have a bucket whose origin is MinIO's data folder. The model begins with the
@@ -81,17 +81,17 @@ func (d slowDrive) Open(name string) (fs.File, error) {
 }
 
 // folderOptions takes over no bucket at the first start, or the copy would end before any fault.
-func (s *sim) folderOptions(p *process) *gateway.MinIOFolder {
+func (s *sim) folderOptions(p *process) *takeover.Folder {
 	if s.folder == nil {
 		return nil
 	}
-	return &gateway.MinIOFolder{
+	return &takeover.Folder{
 		Move: s.plan.has(folderMove),
 		Open: func() (*miniofolder.Deployment, error) {
 			return miniofolder.OpenFS([]miniofolder.Drive{{Name: "/minio", FS: slowDrive{s.folder, p}}}, miniofolder.Secrets{})
 		},
-		Prepare: func(context.Context, *miniofolder.Deployment, takeover.Store) (*takeover.Result, error) {
-			return new(takeover.Result), nil
+		Prepare: func(context.Context, *miniofolder.Deployment, setupimport.Store) (*setupimport.Result, error) {
+			return new(setupimport.Result), nil
 		},
 	}
 }

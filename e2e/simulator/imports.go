@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"time"
 
-	"minikv/gateway/minioadmin"
-	"minikv/internal/miniofolder/importtest"
-	"minikv/internal/miniofolder/keystream"
+	"minikv/internal/minio/keystream"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
+	"minikv/internal/testutil/importtest"
 	"minikv/proto/metapb"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	backupfile "minikv/coordinator/backup"
+	backupfile "minikv/coordinator/backupfile"
 	"minikv/coordinator/kv"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"

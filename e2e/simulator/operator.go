@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/ops"
-	"minikv/internal/rpc"
 	"minikv/internal/vfs"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"minikv/gateway/keyring"
 	"minikv/internal/node/backups"
-	"minikv/internal/pace"
-	"minikv/internal/repo/target"
+	"minikv/internal/storage/backuprepo/target"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -42,7 +42,7 @@ type repository struct {
 	damage      atomic.Pointer[fileDamage] // changed only under mu
 	namedLost   sync.Map                   // the objects that restores from this repository have reported as lost
 
-	mu       pace.Mutex // held during each call and each check; guards the fields below
+	mu       throttle.Mutex // held during each call and each check; guards the fields below
 	files    *vfs.Mem
 	survivor *vfs.Mem                // what a power cut during the current call has left
 	known    map[string]*knownBackup // by ID
@@ -134,7 +134,7 @@ func (c *connection) call(ctx context.Context, verb, name string, do func(contex
 	if c.slow.Load() > 0 {
 		latency = 2 * time.Second
 	}
-	if err := pace.Sleep(ctx, rand.N(latency)); err != nil {
+	if err := throttle.Sleep(ctx, rand.N(latency)); err != nil {
 		return err
 	}
 	if c.process.dead.Load() && !unaware {

@@ -12,9 +12,9 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
-	placement "minikv/internal/layout"
 	"minikv/internal/node/backups"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
+	placement "minikv/internal/storage/layout"
 	"minikv/internal/vfs"
 )
 
@@ -37,12 +37,12 @@ var (
 
 // fileDamage is a range of bytes in a file of a repository that cannot be read correctly.
 type fileDamage struct {
-	file     repo.File
+	file     backuprepo.File
 	from, to int64
 	symptom  symptom
 }
 
-func newFileDamage(rng *rand.Rand, file repo.File) *fileDamage {
+func newFileDamage(rng *rand.Rand, file backuprepo.File) *fileDamage {
 	d := &fileDamage{file: file, from: file.Size / 2, to: file.Size, symptom: pick(rng, symptoms)}
 	if d.symptom != halfResponse {
 		d.from = rng.Int64N(file.Size)
@@ -55,7 +55,7 @@ func (d *fileDamage) String() string {
 	return fmt.Sprintf("%s gives %s from byte %d to %d of %d", d.file.Name, d.symptom, d.from, d.to, d.file.Size)
 }
 
-func (d *fileDamage) hits(e repo.Entry) bool {
+func (d *fileDamage) hits(e backuprepo.Entry) bool {
 	return e.Pack == d.file.Name && int64(e.Offset) < d.to && int64(e.Offset+e.Stored) > d.from
 }
 
@@ -103,23 +103,23 @@ type repositoryImage struct {
 	damage *fileDamage // may be nil
 }
 
-func (im repositoryImage) openDamaged() *repo.Repository {
+func (im repositoryImage) openDamaged() *backuprepo.Repository {
 	return im.openRepository(damagedFS{im.files, func() *fileDamage { return im.damage }})
 }
 
 // list returns the finished files in a folder, in the order of their names.
-func (im repositoryImage) list(folder string) (files []repo.File) {
+func (im repositoryImage) list(folder string) (files []backuprepo.File) {
 	for _, name := range slices.Sorted(slices.Values(regularFiles(im.files, repositoryPath+"/"+folder))) {
 		info, err := im.files.Stat(name)
 		im.must(err, "listing the repository")
 		if !strings.HasSuffix(name, ".tmp") {
-			files = append(files, repo.File{Name: strings.TrimPrefix(name, repositoryPath+"/"), Size: info.Size()})
+			files = append(files, backuprepo.File{Name: strings.TrimPrefix(name, repositoryPath+"/"), Size: info.Size()})
 		}
 	}
 	return files
 }
 
-func (im repositoryImage) manifest(id string) *repo.Manifest {
+func (im repositoryImage) manifest(id string) *backuprepo.Manifest {
 	intact := im.openRepository(im.files)
 	defer intact.Close()
 	m, err := backups.Select(context.Background(), intact, id)
@@ -128,7 +128,7 @@ func (im repositoryImage) manifest(id string) *repo.Manifest {
 }
 
 // filesOf returns the files in a folder that a restore of a backup may read.
-func (im repositoryImage) filesOf(id, folder string) (files []repo.File) {
+func (im repositoryImage) filesOf(id, folder string) (files []backuprepo.File) {
 	m := im.manifest(id)
 	switch folder {
 	case "keys":
@@ -137,7 +137,7 @@ func (im repositoryImage) filesOf(id, folder string) (files []repo.File) {
 		heads := im.list(folder)
 		return heads[len(heads)-1:]
 	case "manifests":
-		return []repo.File{m.Manifest}
+		return []backuprepo.File{m.Manifest}
 	case "catalog":
 		return m.Catalog.Chunks
 	case "packs":
@@ -156,10 +156,10 @@ func (im repositoryImage) mayRefuse(id string) bool {
 		return false
 	}
 	hit := im.damage.file
-	if !slices.ContainsFunc(im.filesOf(id, "metadata"), func(f repo.File) bool { return f.Name == hit.Name }) {
+	if !slices.ContainsFunc(im.filesOf(id, "metadata"), func(f backuprepo.File) bool { return f.Name == hit.Name }) {
 		return hit.Name == "manifests/"+id
 	}
-	isCopy := func(f repo.File) bool { return f.Name != hit.Name && bytes.Equal(f.Hash, hit.Hash) }
+	isCopy := func(f backuprepo.File) bool { return f.Name != hit.Name && bytes.Equal(f.Hash, hit.Hash) }
 	for _, b := range im.listBackups(im.files) {
 		if slices.ContainsFunc(im.filesOf(b.ID, "metadata"), isCopy) {
 			return false
@@ -177,12 +177,12 @@ func (im repositoryImage) mayLose(id string) []string {
 	ctx := context.Background()
 	intact := im.openRepository(im.files)
 	defer intact.Close()
-	var indexes []*repo.Index
+	var indexes []*backuprepo.Index
 	for _, b := range im.listBackups(im.files) {
 		indexes = append(indexes, intact.Index(im.manifest(b.ID)))
 	}
-	hasIntactCopy := func(key repo.Key) bool {
-		return slices.ContainsFunc(indexes, func(index *repo.Index) bool {
+	hasIntactCopy := func(key backuprepo.Key) bool {
+		return slices.ContainsFunc(indexes, func(index *backuprepo.Index) bool {
 			e, found, err := index.Find(ctx, key)
 			im.must(err, "reading a catalog")
 			return found && !im.damage.hits(e)
@@ -196,7 +196,7 @@ func (im repositoryImage) mayLose(id string) []string {
 	lostRuns := map[string]bool{}
 	for _, run := range allPages(im.sim, db, meta.LiveRuns) {
 		for blob := range placement.Blobs(run) {
-			if !hasIntactCopy(repo.KeyOf(blob)) {
+			if !hasIntactCopy(backuprepo.KeyOf(blob)) {
 				base := blob.Run()
 				lostRuns[string(base[:])] = true
 			}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"minikv/e2e/internal/memnet"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/testutil/foldertest"
 	"minikv/internal/vfs"
 )
 

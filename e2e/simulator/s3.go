@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/sigv4"
 )
 

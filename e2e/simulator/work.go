@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // A command that was sent may have found nothing to do, so a run also counts the work of the nodes.
@@ -45,7 +45,7 @@ func (p *process) countWork(ctx context.Context) {
 	m := p.machine
 	seen := map[string]float64{}
 	wasStormy := false
-	for step := 1; pace.Sleep(ctx, 3*time.Second) == nil; step++ {
+	for step := 1; throttle.Sleep(ctx, 3*time.Second) == nil; step++ {
 		stormy := m.stormy.Load()
 		switch {
 		case stormy && wasStormy:

@@ -21,7 +21,7 @@ import (
 	"minikv/e2e/internal/memnet"
 	"minikv/e2e/internal/site"
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/node"

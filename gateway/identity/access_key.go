@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
+	"minikv/gateway/auth/credcache"
 	"minikv/proto/metapb"
 )
 
@@ -75,7 +75,7 @@ func (d *Draft) newKey(user *metapb.IdentityRow, id, secret string) (*metapb.Acc
 	if user.Ldap.GetMissing() {
 		return nil, fail(NoSuchEntity, "%s is no longer in the LDAP directory.", user.Ldap.Dn)
 	}
-	sealed, err := d.dir.ring.SealStored(d.ctx, callers.SecretPurpose(id), []byte(secret))
+	sealed, err := d.dir.ring.SealStored(d.ctx, credcache.SecretPurpose(id), []byte(secret))
 	if err != nil {
 		return nil, err
 	}

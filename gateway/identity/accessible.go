@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/facts"
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/condkeys"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 
@@ -232,9 +232,9 @@ func (p probe) usable(places []policy.Place, public bool) bool {
 	private, stranger := p, p
 	private.bucket = &iam.Bucket{Name: p.bucket.Name, Owner: p.bucket.Owner}
 	stranger.who = &iam.Account{CanonicalID: "stranger", AccountID: "stranger"}
-	simulated := facts.Simulation{Who: stranger.who}
+	simulated := condkeys.Simulation{Who: stranger.who}
 	stranger.facts = func(key string) []string {
-		if facts.DescribesCaller(key) {
+		if condkeys.DescribesCaller(key) {
 			return simulated.Value(key)
 		}
 		return p.facts(key)

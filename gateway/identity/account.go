@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math/big"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

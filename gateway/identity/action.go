@@ -20,17 +20,17 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
-	"minikv/gateway/internal/attempts"
-	"minikv/gateway/internal/password"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/auth/oidc"
+	"minikv/gateway/auth/password"
+	"minikv/gateway/auth/signinlimit"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
-	"minikv/gateway/oidc"
+	"minikv/internal/client/ldap"
 	"minikv/internal/errs"
-	"minikv/internal/ldap"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -41,21 +41,21 @@ type Directory struct {
 	ring *keyring.Ring
 	// settings has the accounts that are defined in the settings instead of the metadata.
 	settings     *iam.Directory
-	issuers      *oidc.Verifier   // if nil, web identity tokens are rejected
-	decider      *Decider         // if nil, policy simulation is unavailable
-	keys         *kms.Keys        // if nil, RotateKeyring does not re-encrypt Vault's data keys
-	objects      *objects.Objects // if nil, the actions that inspect buckets are unavailable
-	callers      *callers.Callers // if nil, the last use of access keys is unknown
-	region       string           // used in the ARNs of KMS keys and in presigned URLs
-	retrySlot    chan struct{}    // a lock that serializes actions that retry after a conflict
-	fullyCounted sync.Map         // set of accounts whose initial usage count is complete
+	issuers      *oidc.Verifier     // if nil, web identity tokens are rejected
+	decider      *Decider           // if nil, policy simulation is unavailable
+	keys         *kms.Keys          // if nil, RotateKeyring does not re-encrypt Vault's data keys
+	objects      *objects.Objects   // if nil, the actions that inspect buckets are unavailable
+	callers      *credcache.Callers // if nil, the last use of access keys is unknown
+	region       string             // used in the ARNs of KMS keys and in presigned URLs
+	retrySlot    chan struct{}      // a lock that serializes actions that retry after a conflict
+	fullyCounted sync.Map           // set of accounts whose initial usage count is complete
 
 	shortenSessions bool // see Options
 	ignored         ignoredCache
 
 	root      func() *iam.Account // if nil, nobody can sign in with a password
 	hasher    *password.Hasher
-	failures  attempts.Limiter
+	failures  signinlimit.Limiter
 	ldap      ldap.Config
 	ldapConns chan struct{} // has an element for each open connection of a request
 	log       *zap.Logger
@@ -63,13 +63,13 @@ type Directory struct {
 
 // Options enable the optional features of a Directory.
 type Options struct {
-	Region   string           // used in the ARNs of KMS keys and in presigned URLs
-	Issuers  *oidc.Verifier   // verifies web identity tokens; if nil, all are rejected
-	Decider  *Decider         // enables policy simulation; may be nil
-	DataKeys *kms.Keys        // lets RotateKeyring re-encrypt Vault's data keys; may be nil
-	Objects  *objects.Objects // enables ListAccessibleBuckets, CheckPermissions and Presign; may be nil
-	SignIn   *SignInOptions   // enables sign-in with a password or LDAP; may be nil
-	Callers  *callers.Callers // knows when access keys were last used; may be nil
+	Region   string             // used in the ARNs of KMS keys and in presigned URLs
+	Issuers  *oidc.Verifier     // verifies web identity tokens; if nil, all are rejected
+	Decider  *Decider           // enables policy simulation; may be nil
+	DataKeys *kms.Keys          // lets RotateKeyring re-encrypt Vault's data keys; may be nil
+	Objects  *objects.Objects   // enables ListAccessibleBuckets, CheckPermissions and Presign; may be nil
+	SignIn   *SignInOptions     // enables sign-in with a password or LDAP; may be nil
+	Callers  *credcache.Callers // knows when access keys were last used; may be nil
 
 	// ShortenSessions grants the longest possible session without a role to a client that asks for a
 	// longer one, which MinIO would grant.
@@ -104,7 +104,7 @@ type Ask struct {
 	Who *iam.Account
 	// Key and Secret are the credentials with which the caller authenticated.
 	Key, Secret string
-	Session     *callers.Session          // nil unless the caller uses temporary credentials
+	Session     *credcache.Session        // nil unless the caller uses temporary credentials
 	Facts       func(key string) []string // returns the request's values for a policy condition key
 	Address     string                    // the client's IP address, by which wrong passwords are limited
 	// Heard, if not nil, is called with each authorization decision, for the audit log. Do also calls

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/iam/policy"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 

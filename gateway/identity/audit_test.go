@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 

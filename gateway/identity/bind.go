@@ -5,11 +5,11 @@ import (
 	"path"
 	"strings"
 
-	"minikv/gateway/iam/policy"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 

@@ -9,9 +9,9 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"minikv/gateway/facts"
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/condkeys"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/policy"
 )
 
 // PolicyProblem is an error or a warning about a position in a policy document.
@@ -96,7 +96,7 @@ func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err e
 			return nil, err
 		}
 		r.Bucket = cmp.Or(r.Bucket, placeholderBucket(r.Name, who))
-		has := &facts.Simulation{Who: who}
+		has := &condkeys.Simulation{Who: who}
 		if owner := d.dir.settings.ByID(r.Bucket.Owner); owner != nil {
 			has.Owner = owner.AccountID
 		}
@@ -132,7 +132,7 @@ func (d *Draft) withKeyRefusal(res CheckResult, r *iam.Request) (CheckResult, er
 }
 
 // simulate evaluates r using only the condition keys from the check's Context and from has.
-func (c *Check) simulate(r *iam.Request, has *facts.Simulation) iam.Decision {
+func (c *Check) simulate(r *iam.Request, has *condkeys.Simulation) iam.Decision {
 	r.Facts, r.Missing = c.facts(r, has.Value), has.Miss
 	defer func() { r.Missing = nil }()
 	switch {
@@ -265,7 +265,7 @@ func (d *Draft) tryDraft(p *policy.Policy, kind, principal string, c *Check) (Ch
 	if err != nil {
 		return CheckResult{}, err
 	}
-	has := &facts.Simulation{Who: who, Owner: owner.AccountID}
+	has := &condkeys.Simulation{Who: who, Owner: owner.AccountID}
 	var res CheckResult
 	if kind == trustPolicy {
 		q := &policy.Request{Who: who.Principal(), Action: c.Action, Values: c.facts(&r, has.Value), Missing: has.Miss}

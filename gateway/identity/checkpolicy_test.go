@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 )
 
 // FuzzCheckDraft checks that every reported problem lies inside the policy document, for any input.

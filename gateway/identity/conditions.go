@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/policy"
 )
 
 // conditionValues returns the values of a policy condition key for the current action. It handles
@@ -36,7 +36,7 @@ func (d *Draft) conditionValues(key string) []string {
 		return d.ask.Facts(key)
 	}
 	for _, t := range requestList[Tag](d, "Tags") {
-		if callers.SameTagKey(t.Key, name) {
+		if credcache.SameTagKey(t.Key, name) {
 			return []string{t.Value} // checkTags rejects duplicate keys
 		}
 	}

@@ -6,7 +6,7 @@ package identity
 import (
 	"context"
 
-	"minikv/gateway/callers"
+	"minikv/gateway/auth/credcache"
 	"minikv/internal/object"
 )
 
@@ -27,7 +27,7 @@ func (x *Directory) FindKey(ctx context.Context, accessKey string) (*KnownKey, e
 	if err != nil {
 		return nil, err
 	}
-	secret, err := x.ring.Open(ctx, callers.SecretPurpose(accessKey), keys[0].Secret)
+	secret, err := x.ring.Open(ctx, credcache.SecretPurpose(accessKey), keys[0].Secret)
 	if err != nil {
 		return nil, err
 	}

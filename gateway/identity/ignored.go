@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam/policy"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 
@@ -150,7 +150,7 @@ func (d *Draft) eachPolicy(do func(name, text string)) error {
 		return err
 	}
 	for _, row := range managed {
-		do("the policy "+row.Name, callers.DefaultVersion(row).GetDocument())
+		do("the policy "+row.Name, credcache.DefaultVersion(row).GetDocument())
 	}
 	itself, err := d.ByID(d.change.Account)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/iam/policy"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/iam"
-	"minikv/internal/ldap"
-	"minikv/internal/ldap/lettercase"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/client/ldap"
+	"minikv/internal/lettercase"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam/policy"
-	"minikv/internal/ldap"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/client/ldap"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 
@@ -115,7 +115,7 @@ func (d *Draft) hasDeny(holder *metapb.IdentityRow) (bool, error) {
 	}
 	documents := each(holder.Inline, (*metapb.Pair).GetValue)
 	for _, row := range attached {
-		documents = append(documents, callers.DefaultVersion(row).GetDocument())
+		documents = append(documents, credcache.DefaultVersion(row).GetDocument())
 	}
 	return slices.ContainsFunc(documents, func(text string) bool {
 		p, err := policy.ParseIdentity([]byte(text))

@@ -6,8 +6,8 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"minikv/internal/client/ldap"
 	"minikv/internal/lazyregexp"
-	"minikv/internal/ldap"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

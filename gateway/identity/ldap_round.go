@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"minikv/internal/ldap"
+	"minikv/internal/client/ldap"
 	"minikv/proto/metapb"
 )
 

@@ -12,9 +12,9 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/internal/worker"
+	"minikv/gateway/worker"
+	"minikv/internal/client/ldap"
 	"minikv/internal/errs"
-	"minikv/internal/ldap"
 	"minikv/proto/metapb"
 )
 

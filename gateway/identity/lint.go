@@ -1,8 +1,8 @@
 package identity
 
 import (
-	"minikv/gateway/iam/policy"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/policy"
 )
 
 // allActionNames lists the actions of all services except MinIO, as service:Name. init fills it in,

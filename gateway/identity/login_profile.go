@@ -6,8 +6,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/internal/attempts"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/auth/signinlimit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -185,5 +185,5 @@ func (d *Draft) checkPassword(name string, user *metapb.IdentityRow, password st
 	return d.limitFailures(func() (bool, error) {
 		ok, err := d.dir.hasher.Matches(d.ctx, user.GetLogin().GetHash(), password)
 		return ok && !user.Disabled, err
-	}, attempts.Name(d.change.Account+"/"+strings.ToLower(name)), attempts.Address(d.ask.Address))
+	}, signinlimit.Name(d.change.Account+"/"+strings.ToLower(name)), signinlimit.Address(d.ask.Address))
 }

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )

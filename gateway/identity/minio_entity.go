@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

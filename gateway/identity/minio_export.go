@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -60,7 +60,7 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 		}
 		text := minioText(p.IdentityRow)
 		all.Policies[p.shown] = json.RawMessage(text)
-		if text == callers.DefaultVersion(p.IdentityRow).GetDocument() {
+		if text == credcache.DefaultVersion(p.IdentityRow).GetDocument() {
 			all.Own.Written = append(all.Own.Written, p.shown)
 		}
 	}
@@ -216,7 +216,7 @@ func (d *Draft) exportKeys(all *minioadmin.Identities, owner *metapb.IdentityRow
 			return err
 		}
 		for _, row := range rows {
-			secret, err := d.dir.ring.Open(d.ctx, callers.SecretPurpose(row.AccessKey), row.Secret)
+			secret, err := d.dir.ring.Open(d.ctx, credcache.SecretPurpose(row.AccessKey), row.Secret)
 			if err != nil {
 				return err
 			}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/minioadmin"
-	"minikv/internal/ldap"
-	"minikv/internal/miniofolder/takeover"
+	"minikv/internal/client/ldap"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/minio/setupimport"
 )
 
 // Taken is the result of importing one policy, group, user or access key from a MinIO server. If
@@ -123,11 +123,11 @@ func (i *importer) runAction(f func(d *Draft) (Taken, error)) (Taken, error) {
 		d.runAgain = false
 		switch {
 		case t.Made:
-			t = Taken{Why: takeover.WouldMake}
+			t = Taken{Why: setupimport.WouldMake}
 		case t.Updated:
-			t = Taken{Why: takeover.WouldUpdate}
+			t = Taken{Why: setupimport.WouldUpdate}
 		case t.Removed:
-			t = Taken{Why: takeover.WouldRemove}
+			t = Taken{Why: setupimport.WouldRemove}
 		}
 		return t, err
 	}), MinIO+":import-iam", i.ask)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/minioadmin"
-	"minikv/internal/ldap"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/client/ldap"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

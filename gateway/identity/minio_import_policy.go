@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -181,7 +181,7 @@ func (i *importer) importPolicy(d *Draft, name, localName, text string, verbatim
 		}
 	} else {
 		i.policies[name] = d.ARN("policy", row.Path, row.Name)
-		stored, original := callers.DefaultVersion(row).GetDocument(), minioText(row)
+		stored, original := credcache.DefaultVersion(row).GetDocument(), minioText(row)
 		translatedFromSame := !verbatim && original != stored && sameText(original, text)
 		if sameText(stored, translated) || translatedFromSame {
 			return t, nil

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -40,7 +40,7 @@ func (i *importer) stampOf(row *metapb.IdentityRow) string {
 	}
 	text := ""
 	if row.Kind == object.KindPolicy {
-		text = callers.DefaultVersion(row).GetDocument()
+		text = credcache.DefaultVersion(row).GetDocument()
 	}
 	return i.source + " " + digestOf(row.Name, row.Path, row.Disabled, sorted(row.Attached), sorted(row.Groups),
 		object.Names(row.Inline), object.Names(row.Tags), text, slices.Contains(row.AccessKeys, row.Name))

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -264,7 +264,7 @@ func (d *Draft) putKeyWithSecret(owner *metapb.IdentityRow, key *metapb.AccessKe
 
 // hasSecret reports whether secret is the secret key of the access key.
 func (d *Draft) hasSecret(key *metapb.AccessKeyRow, secret string) (bool, error) {
-	has, err := d.dir.ring.Open(d.ctx, callers.SecretPurpose(key.AccessKey), key.Secret)
+	has, err := d.dir.ring.Open(d.ctx, credcache.SecretPurpose(key.AccessKey), key.Secret)
 	return err == nil && subtle.ConstantTimeCompare(has, []byte(secret)) == 1, err
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"minikv/internal/buildinfo"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/proto/metapb"
 )
 

@@ -3,7 +3,7 @@ package identity
 import (
 	"slices"
 
-	"minikv/internal/ldap"
+	"minikv/internal/client/ldap"
 	"minikv/proto/metapb"
 )
 

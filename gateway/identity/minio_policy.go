@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam/policy"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 
@@ -201,7 +201,7 @@ var minioPolicyActions = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		v := callers.DefaultVersion(row)
+		v := credcache.DefaultVersion(row)
 		if q.V != "2" {
 			return json.RawMessage(minioText(row)), nil
 		}

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -43,7 +43,7 @@ func isMinIOReadonly(name, text string) bool {
 }
 
 func isPlaceholder(row *metapb.IdentityRow) bool {
-	return row != nil && callers.DefaultVersion(row).GetDocument() == placeholderText
+	return row != nil && credcache.DefaultVersion(row).GetDocument() == placeholderText
 }
 
 // replacedName returns the name for which a policy is the replacement, or "" if it is none.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 )
 

@@ -5,7 +5,7 @@ package identity
 import (
 	"strings"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam/policy"
-	"minikv/gateway/minioadmin"
+	"minikv/gateway/auth/credcache"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 
@@ -72,7 +72,7 @@ func (d *Draft) putMinIOPolicy(name, text string) (*metapb.IdentityRow, error) {
 // minioText returns a policy's document for MinIO's clients. If the default version is a
 // translation, it returns the original text.
 func minioText(row *metapb.IdentityRow) string {
-	now := callers.DefaultVersion(row)
+	now := credcache.DefaultVersion(row)
 	for _, v := range row.Versions {
 		if v.Number+1 != now.GetNumber() {
 			continue

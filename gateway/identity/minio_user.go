@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/callers"
+	"minikv/gateway/auth/credcache"
 	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -47,7 +47,7 @@ func (d *Draft) checkKeyUnused(key string) error {
 
 // setSecret replaces the secret of an access key.
 func (d *Draft) setSecret(key *metapb.AccessKeyRow, secret string) error {
-	sealed, err := d.dir.ring.SealStored(d.ctx, callers.SecretPurpose(key.AccessKey), []byte(secret))
+	sealed, err := d.dir.ring.SealStored(d.ctx, credcache.SecretPurpose(key.AccessKey), []byte(secret))
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -328,7 +328,7 @@ func (d *Draft) findPolicyVersion(q *policyRequest) (*metapb.IdentityRow, int, e
 }
 
 func versionAnswer(row *metapb.IdentityRow, v *metapb.PolicyVersion, text bool) *PolicyVersion {
-	a := &PolicyVersion{VersionId: versionID(v.Number), IsDefaultVersion: v == callers.DefaultVersion(row), CreateDate: Time(v.CreatedMs)}
+	a := &PolicyVersion{VersionId: versionID(v.Number), IsDefaultVersion: v == credcache.DefaultVersion(row), CreateDate: Time(v.CreatedMs)}
 	if text {
 		a.Document = Document(v.Document)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/object"
 	"minikv/sigv4"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/oidc"
+	"minikv/gateway/auth/oidc"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 
@@ -188,7 +188,7 @@ func (d *Draft) ownSession(asked, length int, limit string, arns []managedARN) (
 		return nil, err
 	}
 	life = withinLifeOf(keys, life)
-	s := &callers.Session{Of: who.CanonicalID, Account: who.CanonicalID, Base: d.ask.Key, BaseHash: callers.HashSecret(d.ask.Secret)}
+	s := &credcache.Session{Of: who.CanonicalID, Account: who.CanonicalID, Base: d.ask.Key, BaseHash: credcache.HashSecret(d.ask.Secret)}
 	if r != nil {
 		s.Of = r.CallerRules.ID
 	}
@@ -341,7 +341,7 @@ func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest
 		}
 		life = withinLifeOf(keys, life)
 	}
-	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: claims, SingleSignOn: d.singleSignOn}
+	s := &credcache.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: claims, SingleSignOn: d.singleSignOn}
 	q.describe(s)
 	c, err := d.issueCredentials(s, digits, life, q.Policy, q.PolicyArns)
 	user := assumedRole{role.Id + ":" + s.Name, "arn:aws:sts::" + digits + ":assumed-role/" + role.Name + "/" + s.Name}
@@ -365,7 +365,7 @@ func (d *Draft) managedPolicyText(arn, digits string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return callers.DefaultVersion(row).GetDocument(), nil
+	return credcache.DefaultVersion(row).GetDocument(), nil
 }
 
 // checkSessionPolicy validates the inline policy of a session, and returns the text that applies.
@@ -386,7 +386,7 @@ func (d *Draft) checkSessionPolicy(text string, ofRole bool) (_ string, err erro
 
 // issueCredentials completes the session s and encrypts it into a session token. The inline policy
 // limit and the managed policies arns restrict the session.
-func (d *Draft) issueCredentials(s *callers.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
+func (d *Draft) issueCredentials(s *credcache.Session, digits string, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
 	if err := d.refuseSuspended(s.Account); err != nil {
 		return nil, err
 	}

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
 )
 
 const sourceIdentityKey = "aws:sourceidentity"
@@ -45,7 +45,7 @@ func (q *assumeRequest) inherit(caller *iam.Rights) error {
 
 // tag returns the request's tag with a key, or nil.
 func (q *assumeRequest) tag(key string) *Tag {
-	i := slices.IndexFunc(q.Tags, func(t Tag) bool { return callers.SameTagKey(t.Key, key) })
+	i := slices.IndexFunc(q.Tags, func(t Tag) bool { return credcache.SameTagKey(t.Key, key) })
 	if i < 0 {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (q *assumeRequest) tag(key string) *Tag {
 }
 
 // describe gives a new session the request's tags and source identity.
-func (q *assumeRequest) describe(s *callers.Session) {
+func (q *assumeRequest) describe(s *credcache.Session) {
 	for _, t := range q.Tags {
 		if s.Tags == nil {
 			s.Tags = make(map[string]string)

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/callers"
-	"minikv/gateway/iam"
-	"minikv/gateway/internal/attempts"
-	"minikv/gateway/rates"
+	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/auth/signinlimit"
+	"minikv/gateway/ratelimit"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -94,13 +94,13 @@ func (d *Draft) signInLocally(q *SignIn) (*metapb.IdentityRow, error) {
 }
 
 // limitFailures runs check, unless too many checks have failed for one of the keys.
-func (d *Draft) limitFailures(check func() (bool, error), keys ...attempts.Key) (bool, error) {
+func (d *Draft) limitFailures(check func() (bool, error), keys ...signinlimit.Key) (bool, error) {
 	attempt, wait, err := d.dir.failures.Begin(d.ctx, keys...)
 	if err != nil {
 		return false, err
 	}
 	if wait > 0 {
-		return false, fail(tooManyFailures, "Too many sign-ins have failed for this name or from this address. Try again in %s seconds.", rates.RetryAfter(wait))
+		return false, fail(tooManyFailures, "Too many sign-ins have failed for this name or from this address. Try again in %s seconds.", ratelimit.RetryAfter(wait))
 	}
 	defer attempt.End()
 	ok, err := check()
@@ -130,7 +130,7 @@ func (d *Draft) auditSignIn(user *metapb.IdentityRow, allowed bool) {
 
 // signInSession issues temporary credentials for a user whose password has been checked.
 func (d *Draft) signInSession(user *metapb.IdentityRow, life time.Duration, limit string, arns []managedARN) (*Credentials, error) {
-	s := &callers.Session{Of: user.Id, Account: user.Account, SignIn: callers.SignInProof(user), SingleSignOn: d.singleSignOn}
+	s := &credcache.Session{Of: user.Id, Account: user.Account, SignIn: credcache.SignInProof(user), SingleSignOn: d.singleSignOn}
 	credentials, err := d.issueCredentials(s, d.accountDigits(user), life, limit, arns)
 	d.auditSignIn(user, err == nil)
 	return credentials, err

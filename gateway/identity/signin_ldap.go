@@ -6,9 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/internal/attempts"
-	"minikv/internal/ldap"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/auth/signinlimit"
+	"minikv/internal/client/ldap"
 	"minikv/proto/metapb"
 )
 
@@ -58,7 +58,7 @@ func (d *Draft) signInWithLDAP(q *SignIn) (user *metapb.IdentityRow, err error) 
 	ok, err := d.limitFailures(func() (ok bool, err error) {
 		entry, ok, err = d.checkLDAPPassword(q.Name, q.Password)
 		return ok, err
-	}, attempts.Name(LDAPPrefix+ldap.Fold(q.Name)), attempts.Address(d.ask.Address))
+	}, signinlimit.Name(LDAPPrefix+ldap.Fold(q.Name)), signinlimit.Address(d.ask.Address))
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (d *Draft) checkLDAPPassword(login, password string) (entry *ldap.User, ok 
 		ok, _ = d.limitFailures(func() (ok bool, _ error) {
 			ok, err = conn.CheckPassword(entry.DN, password)
 			return ok, err
-		}, attempts.Name(distinctLDAPName(entry.DN)))
+		}, signinlimit.Name(distinctLDAPName(entry.DN)))
 		return err
 	})
 	if err != nil && d.ctx.Err() == nil {

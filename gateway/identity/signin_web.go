@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/oidc"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/auth/oidc"
 	"minikv/internal/lazyregexp"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/facts"
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/condkeys"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 )
 
 // Decider provides the lookups that policy simulation needs.
@@ -71,7 +71,7 @@ var simulateActions = []Verb{
 		if len(q.ActionNames) == 0 || len(q.ActionNames)*len(q.ResourceArns) > simulateMax {
 			return nil, fail(ValidationError, "ActionNames and ResourceArns must make 1 to %d combinations.", simulateMax)
 		}
-		has := facts.Simulation{Who: who, Owner: who.AccountID}
+		has := condkeys.Simulation{Who: who, Owner: who.AccountID}
 		for _, e := range q.ContextEntries {
 			has.Give(e.ContextKeyName, e.ContextKeyValues...)
 		}
@@ -114,7 +114,7 @@ func (d *Draft) findPolicySource(arn string) (*iam.Account, error) {
 	return who, err
 }
 
-func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulation) (Evaluation, error) {
+func (d *Draft) simulate(who *iam.Account, action, arn string, has condkeys.Simulation) (Evaluation, error) {
 	e := Evaluation{EvalActionName: action, EvalResourceName: arn, EvalDecision: "implicitDeny", MatchedStatements: []Matched{}}
 	if _, isURI := object.CutScheme(arn); isURI {
 		arn = object.ResourceARN(arn)

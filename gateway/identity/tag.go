@@ -3,7 +3,7 @@ package identity
 import (
 	"slices"
 
-	"minikv/gateway/callers"
+	"minikv/gateway/auth/credcache"
 	"minikv/proto/metapb"
 )
 
@@ -27,7 +27,7 @@ func checkTags(tags []Tag) error {
 		switch {
 		case t.Key == "" || len(t.Key) > 128*4 || len(t.Value) > 256*4:
 			return fail(ValidationError, "A tag has a key of 1 to 128 characters and a value of at most 256.")
-		case slices.ContainsFunc(tags[:i], func(u Tag) bool { return callers.SameTagKey(t.Key, u.Key) }):
+		case slices.ContainsFunc(tags[:i], func(u Tag) bool { return credcache.SameTagKey(t.Key, u.Key) }):
 			return fail(InvalidInput, "Duplicate tag keys found. Please note that Tag keys are case insensitive.")
 		}
 	}
@@ -45,7 +45,7 @@ func setTags(row *metapb.IdentityRow, tags []Tag) error {
 		return err
 	}
 	for _, t := range tags {
-		row.Tags = slices.DeleteFunc(row.Tags, func(p *metapb.Pair) bool { return p.Name != t.Key && callers.SameTagKey(p.Name, t.Key) })
+		row.Tags = slices.DeleteFunc(row.Tags, func(p *metapb.Pair) bool { return p.Name != t.Key && credcache.SameTagKey(p.Name, t.Key) })
 		row.Tags = setPair(row.Tags, t.Key, t.Value)
 	}
 	if len(row.Tags) > tagsMax {
@@ -56,7 +56,7 @@ func setTags(row *metapb.IdentityRow, tags []Tag) error {
 
 // hasTagKey reports whether keys contains the tag's key, regardless of case.
 func hasTagKey(keys []string, tag *metapb.Pair) bool {
-	return slices.ContainsFunc(keys, func(key string) bool { return callers.SameTagKey(key, tag.Name) })
+	return slices.ContainsFunc(keys, func(key string) bool { return credcache.SameTagKey(key, tag.Name) })
 }
 
 // taggableKind is a kind of identity that can have tags, with the function that finds the identity

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

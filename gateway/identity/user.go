@@ -3,7 +3,7 @@ package identity
 import (
 	"slices"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

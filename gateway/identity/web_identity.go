@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
-	"minikv/gateway/oidc"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/auth/oidc"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 

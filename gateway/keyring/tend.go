@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

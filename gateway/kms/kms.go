@@ -3,7 +3,7 @@
 //
 //	master key   a key of the store's key ring (gateway/keyring), or of an external Vault
 //	data key     random, stored in the metadata, encrypted by its master; used for 30 days
-//	body key     derived from the data key for each request body (gateway/seal)
+//	body key     derived from the data key for each request body (gateway/payload/sse)
 //
 // Rotating a master key therefore re-encrypts only a few data keys, and no objects.
 //
@@ -25,10 +25,10 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/keyring"
 	"minikv/gateway/metadata"
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -88,7 +88,7 @@ type openedKey struct {
 }
 
 type newestKey struct {
-	key   seal.Key
+	key   sse.Key
 	until time.Time
 }
 
@@ -107,11 +107,11 @@ func (k *Keys) Forget() {
 }
 
 // Newest implements objects.Keys.
-func (k *Keys) Newest(ctx context.Context, master string) (seal.Key, error) {
+func (k *Keys) Newest(ctx context.Context, master string) (sse.Key, error) {
 	if key, ok := k.cachedNewest(master); ok {
 		return key, nil
 	}
-	key, err := k.sharedLookup(ctx, "of "+master, func(ctx context.Context) (seal.Key, error) {
+	key, err := k.sharedLookup(ctx, "of "+master, func(ctx context.Context) (sse.Key, error) {
 		for try := 1; ; try++ {
 			key, err := k.findNewest(ctx, master)
 			if err == nil {
@@ -129,7 +129,7 @@ func (k *Keys) Newest(ctx context.Context, master string) (seal.Key, error) {
 
 // sharedLookup runs find once for all concurrent requests for the same key. Requests for other keys
 // do not wait for it, because a Vault may be slow or unreachable.
-func (k *Keys) sharedLookup(ctx context.Context, which string, find func(context.Context) (seal.Key, error)) (seal.Key, error) {
+func (k *Keys) sharedLookup(ctx context.Context, which string, find func(context.Context) (sse.Key, error)) (sse.Key, error) {
 	found := k.lookups.DoChan(which, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
@@ -137,13 +137,13 @@ func (k *Keys) sharedLookup(ctx context.Context, which string, find func(context
 	})
 	select {
 	case a := <-found:
-		return a.Val.(seal.Key), a.Err
+		return a.Val.(sse.Key), a.Err
 	case <-ctx.Done():
-		return seal.Key{}, ctx.Err()
+		return sse.Key{}, ctx.Err()
 	}
 }
 
-func (k *Keys) cachedNewest(master string) (seal.Key, bool) {
+func (k *Keys) cachedNewest(master string) (sse.Key, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	n, ok := k.newest[master]
@@ -153,18 +153,18 @@ func (k *Keys) cachedNewest(master string) (seal.Key, bool) {
 // findNewest reads the newest data key of a master key. It creates a new one if there is none, if
 // the newest is older than dataKeyLifetime, or if the key ring has been rotated since it was
 // created.
-func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) {
+func (k *Keys) findNewest(ctx context.Context, master string) (sse.Key, error) {
 	master, inVault, err := k.resolveMaster(ctx, master)
 	if err != nil {
-		return seal.Key{}, err
+		return sse.Key{}, err
 	}
 	rows, err := k.read(ctx, &metapb.DataKeysQuery{Newest: true, Master: master})
 	if err != nil {
-		return seal.Key{}, err
+		return sse.Key{}, err
 	}
 	since, err := k.ring.Since(ctx) // this also drops cached ring keys that a restore has removed
 	if err != nil {
-		return seal.Key{}, err
+		return sse.Key{}, err
 	}
 	var last []byte
 	if len(rows) > 0 {
@@ -178,15 +178,15 @@ func (k *Keys) findNewest(ctx context.Context, master string) (seal.Key, error) 
 			}
 			// If the Vault no longer decrypts this data key, create a new one for new objects.
 			if !errors.Is(err, errRetired) {
-				return seal.Key{ID: row.Id, Secret: secret}, err
+				return sse.Key{ID: row.Id, Secret: secret}, err
 			}
 		}
 	}
 	return k.create(ctx, master, inVault, last)
 }
 
-func (k *Keys) create(ctx context.Context, master string, inVault bool, previousID []byte) (seal.Key, error) {
-	key := seal.Key{ID: make([]byte, idLen), Secret: make([]byte, seal.KeyLen)}
+func (k *Keys) create(ctx context.Context, master string, inVault bool, previousID []byte) (sse.Key, error) {
+	key := sse.Key{ID: make([]byte, idLen), Secret: make([]byte, sse.KeyLen)}
 	rand.Read(key.ID) // never fails
 	rand.Read(key.Secret)
 	cmd := &metapb.PutDataKey{Id: key.ID, Master: master, Instead: previousID}
@@ -219,7 +219,7 @@ func (k *Keys) ByID(ctx context.Context, id []byte) ([]byte, error) {
 	if secret, ok := k.cachedSecret(id); ok {
 		return secret, nil
 	}
-	key, err := k.sharedLookup(ctx, "id "+string(id), func(ctx context.Context) (key seal.Key, err error) {
+	key, err := k.sharedLookup(ctx, "id "+string(id), func(ctx context.Context) (key sse.Key, err error) {
 		rows, err := k.read(ctx, &metapb.DataKeysQuery{Ids: [][]byte{id}})
 		if err != nil {
 			return key, err

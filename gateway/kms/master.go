@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"

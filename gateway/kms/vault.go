@@ -16,7 +16,7 @@ import (
 
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 )
 
 const (

@@ -8,7 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Store runs commands and queries against the metadata. Package internal/metaclient implements it.
+// Store runs commands and queries against the metadata. Package internal/cluster/metaclient
+// implements it.
 type Store interface {
 	// Do proposes a command and returns its result. It retries internally, and uses a session so that
 	// the command takes effect at most once. If the state machine refuses the command, the error has

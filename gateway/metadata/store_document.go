@@ -3,7 +3,7 @@ package metadata
 import (
 	"context"
 
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/proto/metapb"
 )
 

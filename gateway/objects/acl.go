@@ -3,8 +3,8 @@ package objects
 import (
 	"context"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -87,7 +87,7 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 			if err := ask.authorize(b); err != nil {
 				return err
 			}
-			return documents.AllowedACL(to, b.rules)
+			return bucketconfig.AllowedACL(to, b.rules)
 		})
 		if err != nil {
 			return nil, err
@@ -147,6 +147,6 @@ func (o *Objects) checkUploadACL(ctx context.Context, t *UploadTarget) error {
 		if err != nil {
 			return err
 		}
-		return documents.AllowedACL(aclOf(up.Acl), &iam.Rules{NotPublicACL: true})
+		return bucketconfig.AllowedACL(aclOf(up.Acl), &iam.Rules{NotPublicACL: true})
 	})
 }

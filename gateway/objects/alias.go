@@ -6,10 +6,10 @@ import (
 	"context"
 	"time"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -36,7 +36,7 @@ var aliasActions = map[iam.Action]bool{
 // PastConfig returns the configuration of an alias as of its moment: the bucket's row, with its
 // versioning and object lock settings, and its documents. It returns errs.NoSuchBucket if that
 // configuration was not kept, and a *Denied if the request is refused.
-func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, documents.Set, error) {
+func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, bucketconfig.Set, error) {
 	const op = "objects.PastConfig"
 	allowed, err := o.Bucket(ctx, ask)
 	if err != nil {
@@ -47,7 +47,7 @@ func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, d
 	if err != nil {
 		return nil, nil, errs.Wrap(op, err)
 	}
-	row, set := a.GetBucket(), documents.Set{}
+	row, set := a.GetBucket(), bucketconfig.Set{}
 	if !bytes.Equal(row.GetId(), allowed.Id) || !a.Past {
 		return nil, nil, errs.E(op, errs.NoSuchBucket, "the configuration of bucket %q at that moment is not kept", allowed.Name)
 	}

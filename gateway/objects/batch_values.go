@@ -3,8 +3,8 @@ package objects
 import (
 	"context"
 
-	"minikv/gateway/iam"
-	"minikv/internal/crc32c"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -7,7 +7,7 @@ import (
 	"io"
 	"testing"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -18,10 +18,10 @@ import (
 type bucketAccess struct {
 	*metapb.BucketRow
 	rules     *iam.Rules // nil if the bucket has no access configuration
-	logging   documents.Logging
-	ownership documents.Ownership
+	logging   bucketconfig.Logging
+	ownership bucketconfig.Ownership
 	// encryption is the bucket's default encryption. If it is nil, the store's default applies.
-	encryption *documents.Encryption
+	encryption *bucketconfig.Encryption
 
 	objects *Objects        // reads objects for policy conditions; nil if they cannot be read
 	ctx     context.Context // the request's context
@@ -38,23 +38,23 @@ func (o *Objects) loadAccess(ctx context.Context, row *metapb.BucketRow) (bucket
 	if err != nil {
 		return bucketAccess{}, err
 	}
-	return bucketAccess{row, documents.RulesOf(set), loggingOf(set), ownershipOf(row, set), encryptionOf(set), o, ctx, nil}, nil
+	return bucketAccess{row, bucketconfig.RulesOf(set), loggingOf(set), ownershipOf(row, set), encryptionOf(set), o, ctx, nil}, nil
 }
 
 // ownershipOf returns the Object Ownership in effect. Without ownership controls, a bucket that was
 // created at format level 10 or later is ObjectWriter, and the owner of an older bucket owns every
 // object. So does the owner of a bucket that never had a policy or an ACL, which saves reading
 // objects to find their owner.
-func ownershipOf(row *metapb.BucketRow, set documents.Set) documents.Ownership {
-	o := documents.OwnershipOf(set)
+func ownershipOf(row *metapb.BucketRow, set bucketconfig.Set) bucketconfig.Ownership {
+	o := bucketconfig.OwnershipOf(set)
 	if o == "" && row.ObjectWriter && row.Shared {
-		return documents.ObjectWriter
+		return bucketconfig.ObjectWriter
 	}
 	return o
 }
 
-func loggingOf(set documents.Set) documents.Logging {
-	l, _ := set["logging"].(documents.Logging)
+func loggingOf(set bucketconfig.Set) bucketconfig.Logging {
+	l, _ := set["logging"].(bucketconfig.Logging)
 	return l
 }
 

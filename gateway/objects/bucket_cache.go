@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -43,7 +43,7 @@ func (r *bucketCache) put(name object.Bucket, row *metapb.BucketRow, asked time.
 		r.rows = make(map[object.Bucket]cachedBucket)
 	}
 	if kept := r.rows[name]; kept.row == nil || asked.After(kept.at) {
-		r.rows[name] = cachedBucket{row: row, at: asked, refresh: time.Since(asked) >= pace.SlowFrom}
+		r.rows[name] = cachedBucket{row: row, at: asked, refresh: time.Since(asked) >= throttle.SlowFrom}
 	}
 }
 

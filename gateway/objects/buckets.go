@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -17,7 +17,7 @@ import (
 // CreateBucket atomically creates the bucket that ask names, with the given documents. It returns
 // errs.BucketExists or errs.BucketOwned if the name is taken, a *Denied if the request is refused,
 // and errs.Outdated if a node must be upgraded before buckets can have documents.
-func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateBucket, with documents.Set) (*metapb.BucketRow, error) {
+func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateBucket, with bucketconfig.Set) (*metapb.BucketRow, error) {
 	for try := 0; ; try++ {
 		rules := ask.Who.Rules()
 		err := o.admitBucket(ctx, ask, cmd.ObjectLock, with)
@@ -52,7 +52,7 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 }
 
 // admitBucket authorizes a new bucket. It removes a waived ACL from with.
-func (o *Objects) admitBucket(ctx context.Context, ask Ask, objectLock bool, with documents.Set) error {
+func (o *Objects) admitBucket(ctx context.Context, ask Ask, objectLock bool, with bucketconfig.Set) error {
 	if err := o.dropWaivedACL(ctx, ask, with); err != nil {
 		return err
 	}
@@ -70,18 +70,18 @@ func (o *Objects) admitBucket(ctx context.Context, ask Ask, objectLock bool, wit
 }
 
 // mayCreate authorizes the creation of a bucket and of each of its initial documents.
-func (a Ask) mayCreate(with documents.Set) error {
+func (a Ask) mayCreate(with bucketconfig.Set) error {
 	if err := a.requireAction(iam.CreateBucket); err != nil {
 		return err
 	}
 	if err := a.On(nil); err != nil {
 		return err
 	}
-	if err := documents.Allowed(with[documents.OwnershipName], documents.RulesOf(with)); err != nil {
+	if err := bucketconfig.Allowed(with[bucketconfig.OwnershipName], bucketconfig.RulesOf(with)); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(with)) {
-		if err := a.authorizeAction(documents.TypeOf(name).Create, "", bucketAccess{}); err != nil {
+		if err := a.authorizeAction(bucketconfig.TypeOf(name).Create, "", bucketAccess{}); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -65,7 +65,7 @@ func (c *Contents) add(more Contents) {
 // listing and on the caller's goroutine, and stops if either returns an error.
 func (o *Objects) VerifyContents(ctx context.Context, opt ContentsOptions, found func(WrongContent) error, progress func(Contents) error) (Contents, error) {
 	const op = "objects.VerifyContents"
-	w := &contentsWalk{o: o, opt: opt, found: found, progress: progress, reads: pace.NewOrdered(ctx, contentsWindow, contentsWindowBytes)}
+	w := &contentsWalk{o: o, opt: opt, found: found, progress: progress, reads: throttle.NewOrdered(ctx, contentsWindow, contentsWindowBytes)}
 	defer w.reads.Close()
 	if err := w.startAll(ctx); err != nil {
 		return w.totals, errs.Wrap(op, err)

@@ -3,11 +3,11 @@ package objects
 import (
 	"context"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -17,7 +17,7 @@ type contentsWalk struct {
 	opt      ContentsOptions
 	found    func(WrongContent) error
 	progress func(Contents) error
-	reads    *pace.Ordered
+	reads    *throttle.Ordered
 	totals   Contents
 }
 
@@ -40,7 +40,7 @@ func (w *contentsWalk) startAll(ctx context.Context) error {
 	if w.opt.Bucket != "" {
 		return w.bucket(ctx, w.opt.Bucket)()
 	}
-	listings := pace.NewOrdered(ctx, contentsListings, 0)
+	listings := throttle.NewOrdered(ctx, contentsListings, 0)
 	defer listings.Close()
 	q := &metapb.ListBucketsQuery{Limit: contentsPage}
 	for {

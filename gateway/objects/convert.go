@@ -9,7 +9,7 @@ import (
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -19,7 +19,7 @@ const rewritesMax = 4
 
 // ConvertRuns copies runs to their pools, and only then proposes op with their moves (O1). It adds
 // the runs that cannot be read to op.Walk.
-func (o *Objects) ConvertRuns(ctx context.Context, runs []*metapb.Convertible, limit *pace.Pace, op *metapb.MoveRuns) error {
+func (o *Objects) ConvertRuns(ctx context.Context, runs []*metapb.Convertible, limit *throttle.Pace, op *metapb.MoveRuns) error {
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
 	defer cancel()
 	writes := make([]*payload.Write, len(runs))

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"

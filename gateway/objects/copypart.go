@@ -5,9 +5,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/payload"
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -171,7 +171,7 @@ func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Ob
 }
 
 // writeRange copies a range of a source to new blobs, for when the source's data cannot be shared.
-func (o *Objects) writeRange(ctx context.Context, to destination, src *Object, off, n uint64, own digest.Algorithm, key *seal.Key) (*payload.Write, error) {
+func (o *Objects) writeRange(ctx context.Context, to destination, src *Object, off, n uint64, own digest.Algorithm, key *sse.Key) (*payload.Write, error) {
 	r, err := src.openRange(ctx, off, n)
 	if err != nil {
 		return nil, err

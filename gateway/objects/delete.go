@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"minikv/gateway/documents"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -17,7 +17,7 @@ import (
 // Documents returns the configuration documents of the bucket that ask names. They all belong to
 // one revision, which is at least as new as the start of the call. It returns errs.NoSuchBucket if
 // there is no such bucket, and a *Denied if the request is refused.
-func (o *Objects) Documents(ctx context.Context, ask Ask) (documents.Set, error) {
+func (o *Objects) Documents(ctx context.Context, ask Ask) (bucketconfig.Set, error) {
 	const op = "objects.Documents"
 	row, err := o.bucket(ctx, ask.Bucket)
 	if err != nil {
@@ -27,7 +27,7 @@ func (o *Objects) Documents(ctx context.Context, ask Ask) (documents.Set, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := ask.authorize(bucketAccess{BucketRow: row, rules: documents.RulesOf(set), logging: loggingOf(set)}); err != nil {
+	if err := ask.authorize(bucketAccess{BucketRow: row, rules: bucketconfig.RulesOf(set), logging: loggingOf(set)}); err != nil {
 		return nil, err
 	}
 	return set, nil
@@ -35,7 +35,7 @@ func (o *Objects) Documents(ctx context.Context, ask Ask) (documents.Set, error)
 
 // documentsOf returns a bucket's documents at the revision of row or a newer one, from the cache if
 // possible.
-func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (documents.Set, error) {
+func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (bucketconfig.Set, error) {
 	const op = "objects.Documents"
 	if row.Revision == 0 { // the bucket has never had a document
 		return nil, nil
@@ -51,12 +51,12 @@ func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (docum
 	if now == nil || !bytes.Equal(now.Id, row.Id) {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", row.Name)
 	}
-	set, size := make(documents.Set), 0
+	set, size := make(bucketconfig.Set), 0
 	for _, d := range a.Documents {
 		if err := set.Stored(d.Name, d.Document); err != nil {
 			return nil, errs.Wrap(op, err)
 		}
-		if p, ok := set[d.Name].(*documents.Policy); ok {
+		if p, ok := set[d.Name].(*bucketconfig.Policy); ok {
 			p.Bind(object.Names(d.Bound))
 		}
 		size += parsedBytes(d.Document)
@@ -67,14 +67,14 @@ func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (docum
 
 // SetDocument stores a document of the permit's bucket, or removes it if d is nil. It returns
 // errs.Outdated if a node must be upgraded first.
-func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, d documents.Document) error {
+func (o *Objects) SetDocument(ctx context.Context, p Permit, t *bucketconfig.Type, d bucketconfig.Document) error {
 	return o.ReplaceDocument(ctx, p, t, d, "")
 }
 
 // ReplaceDocument is like SetDocument, but returns errs.Precondition unless digest is empty or the
 // object.DocumentDigest of the stored document. The check is atomic with the change, because it is
 // repeated with the authorization whenever the bucket's revision has changed.
-func (o *Objects) ReplaceDocument(ctx context.Context, p Permit, t *documents.Type, d documents.Document, digest string) error {
+func (o *Objects) ReplaceDocument(ctx context.Context, p Permit, t *bucketconfig.Type, d bucketconfig.Document, digest string) error {
 	const op = "objects.SetDocument"
 	action := t.Remove()
 	var text []byte
@@ -82,7 +82,7 @@ func (o *Objects) ReplaceDocument(ctx context.Context, p Permit, t *documents.Ty
 	if d != nil {
 		action, text = t.Write, d.AppendXML(nil)
 	}
-	if p, ok := d.(*documents.Policy); ok {
+	if p, ok := d.(*bucketconfig.Policy); ok {
 		bound = object.Pairs(p.IDs)
 	}
 	if err := p.requireAction(action); err != nil {
@@ -96,13 +96,13 @@ func (o *Objects) ReplaceDocument(ctx context.Context, p Permit, t *documents.Ty
 		if err := o.requireDigest(ctx, b.BucketRow, t, digest); err != nil {
 			return err
 		}
-		return documents.Allowed(d, b.rules)
+		return bucketconfig.Allowed(d, b.rules)
 	})
 	if err != nil {
 		return err
 	}
 	var workers *metapb.WorkerSet
-	if t.Name == documents.NotificationName {
+	if t.Name == bucketconfig.NotificationName {
 		workers = notificationWorkers(d)
 	}
 	asked := time.Now()
@@ -120,7 +120,7 @@ func (o *Objects) ReplaceDocument(ctx context.Context, p Permit, t *documents.Ty
 	return err
 }
 
-func (o *Objects) requireDigest(ctx context.Context, row *metapb.BucketRow, t *documents.Type, digest string) error {
+func (o *Objects) requireDigest(ctx context.Context, row *metapb.BucketRow, t *bucketconfig.Type, digest string) error {
 	if digest == "" {
 		return nil
 	}
@@ -140,9 +140,9 @@ func (o *Objects) requireDigest(ctx context.Context, row *metapb.BucketRow, t *d
 
 // notificationWorkers returns the workers that a notification configuration needs. A nil d removes
 // the configuration.
-func notificationWorkers(d documents.Document) *metapb.WorkerSet {
-	workers := &metapb.WorkerSet{Kind: documents.NotificationWorkers}
-	if n, ok := d.(*documents.Notification); ok {
+func notificationWorkers(d bucketconfig.Document) *metapb.WorkerSet {
+	workers := &metapb.WorkerSet{Kind: bucketconfig.NotificationWorkers}
+	if n, ok := d.(*bucketconfig.Notification); ok {
 		workers.Names = n.Targets
 	}
 	return workers
@@ -172,7 +172,7 @@ const (
 // stale, because every change creates a new revision.
 type documentCache struct {
 	mu    sync.Mutex
-	sets  map[revision]documents.Set
+	sets  map[revision]bucketconfig.Set
 	bytes int
 }
 
@@ -183,18 +183,18 @@ type revision struct {
 
 func revisionOf(row *metapb.BucketRow) revision { return revision{string(row.Id), row.Revision} }
 
-func (p *documentCache) get(row *metapb.BucketRow) (documents.Set, bool) {
+func (p *documentCache) get(row *metapb.BucketRow) (bucketconfig.Set, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	set, ok := p.sets[revisionOf(row)]
 	return set, ok
 }
 
-func (p *documentCache) put(row *metapb.BucketRow, set documents.Set, size int) {
+func (p *documentCache) put(row *metapb.BucketRow, set bucketconfig.Set, size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bytes += size + documentCacheEntryBytes; p.sets == nil || int64(p.bytes) > memlimit.Cap(documentCacheBytesMax, 64) {
-		p.sets, p.bytes = make(map[revision]documents.Set), size+documentCacheEntryBytes
+		p.sets, p.bytes = make(map[revision]bucketconfig.Set), size+documentCacheEntryBytes
 	}
 	p.sets[revisionOf(row)] = set
 }

@@ -5,10 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 
-	"minikv/gateway/documents"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/payload"
+	"minikv/gateway/payload/sse"
 	"minikv/gateway/s3"
-	"minikv/gateway/seal"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -39,7 +39,7 @@ type Keys interface {
 	Check(ctx context.Context, ask *Ask, owner, name string, open bool) (arn string, err error)
 	// Newest returns the current data key under a KMS key, or under the store's default key if master
 	// is empty.
-	Newest(ctx context.Context, master string) (seal.Key, error)
+	Newest(ctx context.Context, master string) (sse.Key, error)
 	// ByID returns the secret of the data key with the given ID.
 	ByID(ctx context.Context, id []byte) ([]byte, error)
 	// Forget drops all cached data keys, because the store may have lost one of them.
@@ -50,7 +50,7 @@ type Keys interface {
 // the write is not encrypted.
 type writeCipher struct {
 	seal *metapb.Seal
-	key  seal.Key
+	key  sse.Key
 }
 
 func (s *writeCipher) row() *metapb.Seal {
@@ -60,7 +60,7 @@ func (s *writeCipher) row() *metapb.Seal {
 	return s.seal
 }
 
-func (s *writeCipher) encryptionKey() *seal.Key {
+func (s *writeCipher) encryptionKey() *sse.Key {
 	if s == nil {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (o *Objects) newCipher(ctx context.Context, ask *Ask, owner string, want En
 	}
 	s := &writeCipher{seal: &metapb.Seal{Kind: want.Kind, Context: want.Context, BucketKey: want.BucketKey}}
 	if want.Kind == object.SealedByCustomer {
-		s.seal.Customer, s.key = seal.Mark(want.Customer), seal.Key{Secret: want.Customer}
+		s.seal.Customer, s.key = sse.Mark(want.Customer), sse.Key{Secret: want.Customer}
 		return s, nil
 	}
 	if o.keys == nil {
@@ -151,7 +151,7 @@ func (o *Objects) cipherForPart(ctx context.Context, ask *Ask, up *metapb.Seal, 
 	if err := checkCustomerKey(up, customer, partNeedsCustomerKey, errWrongPartKey); err != nil || up == nil {
 		return nil, err
 	}
-	s := &writeCipher{seal: up, key: seal.Key{Secret: customer}}
+	s := &writeCipher{seal: up, key: sse.Key{Secret: customer}}
 	if up.Kind != object.SealedByCustomer {
 		var err error
 		if up.Master != "" {
@@ -199,7 +199,7 @@ func checkCustomerKey(s *metapb.Seal, customer []byte, missing string, wrong fun
 		return errs.E(op, errs.InvalidRequest, "%s", missing)
 	case !sealed && len(customer) > 0:
 		return errs.E(op, errs.InvalidRequest, needsNoKey)
-	case sealed && !seal.Marked(s.Customer, customer):
+	case sealed && !sse.Marked(s.Customer, customer):
 		return wrong()
 	}
 	return nil
@@ -221,8 +221,8 @@ func (o *Objects) decryptionKeys(s *metapb.Seal, customer []byte) payload.Keys {
 	if s == nil {
 		return nil
 	}
-	return func(ctx context.Context, c *metapb.Cipher) (*seal.Cipher, error) {
-		k := seal.Key{Secret: customer, Context: s.Context}
+	return func(ctx context.Context, c *metapb.Cipher) (*sse.Cipher, error) {
+		k := sse.Key{Secret: customer, Context: s.Context}
 		if len(c.Key) > 0 {
 			var err error
 			if k.Secret, err = o.keysOrNone().ByID(ctx, c.Key); err != nil {
@@ -254,9 +254,9 @@ func (noKeys) Master(context.Context, *Ask, string, string, bool) (string, error
 func (noKeys) Check(context.Context, *Ask, string, string, bool) (string, error) {
 	return "", errNoKeys
 }
-func (noKeys) Newest(context.Context, string) (seal.Key, error) { return seal.Key{}, errNoKeys }
-func (noKeys) ByID(context.Context, []byte) ([]byte, error)     { return nil, errNoKeys }
-func (noKeys) Forget()                                          {}
+func (noKeys) Newest(context.Context, string) (sse.Key, error) { return sse.Key{}, errNoKeys }
+func (noKeys) ByID(context.Context, []byte) ([]byte, error)    { return nil, errNoKeys }
+func (noKeys) Forget()                                         {}
 
 // etagOf returns the ETag of a whole body: its MD5, or random bytes with SSE-KMS and SSE-C, where
 // the MD5 would reveal information about the plaintext.
@@ -281,7 +281,7 @@ func (o *Objects) reencrypt(ctx context.Context, w *payload.Write, to destinatio
 	var r *payload.Reader
 	opt := payload.ReadOptions{}
 	if was != nil {
-		opt.Keys = func(_ context.Context, c *metapb.Cipher) (*seal.Cipher, error) { return was.key.Open(c) }
+		opt.Keys = func(_ context.Context, c *metapb.Cipher) (*sse.Cipher, error) { return was.key.Open(c) }
 	}
 	switch {
 	case written.GetInline() != nil:
@@ -297,8 +297,8 @@ func (o *Objects) reencrypt(ctx context.Context, w *payload.Write, to destinatio
 }
 
 // encryptionOf returns the default encryption in a bucket's documents, or nil if there is none.
-func encryptionOf(set documents.Set) *documents.Encryption {
-	if e, ok := set[documents.EncryptionName].(documents.Encryption); ok {
+func encryptionOf(set bucketconfig.Set) *bucketconfig.Encryption {
+	if e, ok := set[bucketconfig.EncryptionName].(bucketconfig.Encryption); ok {
 		return &e
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -17,7 +17,7 @@ import (
 
 // CheckDefaultKey refuses a default encryption with which every upload would fail, because its KMS
 // key is missing or disabled. It does not reveal the keys of other accounts than the bucket's.
-func (o *Objects) CheckDefaultKey(ctx context.Context, p Permit, e documents.Encryption) error {
+func (o *Objects) CheckDefaultKey(ctx context.Context, p Permit, e bucketconfig.Encryption) error {
 	inOtherAccount := strings.HasPrefix(e.Master, "arn:") && !strings.Contains(e.Master, ":"+p.ask.Who.AccountID+":")
 	if e.Master == "" || inOtherAccount || p.ask.Who.CanonicalID != p.Bucket().Owner {
 		return nil

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"minikv/gateway/documents"
-	"minikv/internal/lifecycle"
+	"minikv/gateway/bucketconfig"
+	"minikv/internal/meta/lifecycle"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -85,7 +85,7 @@ func (o *Objects) LifecycleOf(ctx context.Context, b *metapb.BucketRow) (*lifecy
 	if err != nil {
 		return nil, err
 	}
-	l, _ := set[lifecycleName].(documents.Lifecycle)
+	l, _ := set[lifecycleName].(bucketconfig.Lifecycle)
 	return l.Rules, nil
 }
 

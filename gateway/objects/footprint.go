@@ -5,9 +5,9 @@ import (
 	"math/bits"
 
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/stripe"
 	"minikv/proto/metapb"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/minio/sha256-simd"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
 	"minikv/internal/object"

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder/importtest"
 	"minikv/internal/object"
+	"minikv/internal/testutil/importtest"
 )
 
 func importOf(versions ...object.ImportedVersion) ImportRequest {

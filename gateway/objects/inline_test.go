@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"

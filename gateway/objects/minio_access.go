@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
+	"minikv/internal/meta/storesettings"
 	"minikv/internal/object"
-	"minikv/internal/storesettings"
 	"minikv/proto/metapb"
 )
 
@@ -37,11 +37,11 @@ func (o *Objects) IsLikeMinIO(ctx context.Context) (bool, error) {
 
 // withMinIODefaults returns the documents of a new bucket. MinIO has no ACLs, so its clients may
 // send public ones without meaning to.
-func (o *Objects) withMinIODefaults(ctx context.Context, with documents.Set) (documents.Set, error) {
+func (o *Objects) withMinIODefaults(ctx context.Context, with bucketconfig.Set) (bucketconfig.Set, error) {
 	if isLikeMinIO, err := o.IsLikeMinIO(ctx); !isLikeMinIO {
 		return with, err
 	}
-	all := documents.Set{"publicAccessBlock": documents.IgnorePublicACLs}
+	all := bucketconfig.Set{"publicAccessBlock": bucketconfig.IgnorePublicACLs}
 	maps.Copy(all, with)
 	return all, nil
 }
@@ -105,7 +105,7 @@ func (p *Permit) checkACL(acl *iam.ACL) error {
 }
 
 // dropWaivedACL is like admittedACL for the documents of a new bucket.
-func (o *Objects) dropWaivedACL(ctx context.Context, ask Ask, with documents.Set) error {
+func (o *Objects) dropWaivedACL(ctx context.Context, ask Ask, with bucketconfig.Set) error {
 	const name = "acl"
 	if with[name] == nil {
 		return nil

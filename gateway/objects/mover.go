@@ -5,11 +5,11 @@ import (
 	"context"
 	"slices"
 
-	"minikv/gateway/internal/worker"
 	"minikv/gateway/payload"
+	"minikv/gateway/worker"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 

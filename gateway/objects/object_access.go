@@ -3,10 +3,10 @@ package objects
 import (
 	"strings"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 	"minikv/proto/metapb"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -33,7 +33,7 @@ func (b bucketAccess) setEffectiveOwner(named *string) {
 // bucket. Anonymous callers and services never own objects.
 func (a *Ask) ownerAndACL(b bucketAccess, acl *iam.ACL) (owner string, got *iam.ACL) {
 	owner = b.GetOwner()
-	if b.ownership.Writers() && a.Who.Owns() && !(b.ownership == documents.BucketOwnerPreferred && isBucketOwnerFullControl(acl)) {
+	if b.ownership.Writers() && a.Who.Owns() && !(b.ownership == bucketconfig.BucketOwnerPreferred && isBucketOwnerFullControl(acl)) {
 		owner = a.Who.CanonicalID
 	}
 	return owner, normalizeACL(acl, owner, b.GetOwner())
@@ -43,7 +43,7 @@ func (a *Ask) ownerAndACL(b bucketAccess, acl *iam.ACL) (owner string, got *iam.
 // permissions.
 func (a Ask) mayGiveACL(acl *iam.ACL, b bucketAccess) error {
 	owner, gets := a.ownerAndACL(b, acl)
-	if err := documents.AllowedACL(gets, b.rules); err != nil || gets == nil {
+	if err := bucketconfig.AllowedACL(gets, b.rules); err != nil || gets == nil {
 		return err
 	}
 	a.owner = owner

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -68,7 +68,7 @@ func TestCopyIsDeniedWhenSourceChangesOwner(t *testing.T) {
 // Objects that are written by anonymous callers or services, such as access logs, belong to the
 // bucket's owner.
 func TestServicesOwnNothing(t *testing.T) {
-	b := bucketAccess{BucketRow: theBucket, ownership: documents.ObjectWriter}
+	b := bucketAccess{BucketRow: theBucket, ownership: bucketconfig.ObjectWriter}
 	for _, who := range []*iam.Account{iam.Anonymous, iam.LogService, iam.OriginService} {
 		owner, _ := (&Ask{Who: who}).ownerAndACL(b, nil)
 		require.Equal(t, "o", owner)

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/policy"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 

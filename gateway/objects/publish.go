@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"minikv/gateway/payload"
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -20,7 +20,7 @@ const staleShardTriesMax = 3
 // write reads a body, prepares its blobs on the volumes, and calls body.Check. A body of up to
 // inlineMax bytes stays in memory instead. The data is encrypted if key is not nil. On an error,
 // write aborts any blobs that it has prepared.
-func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
+func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMax int, key *sse.Key) (*payload.Write, error) {
 	r := body.Reader
 	if r == nil {
 		r = bytes.NewReader(nil)

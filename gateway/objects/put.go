@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/payload"
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -128,7 +128,7 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 	return res.GetPut(), nil
 }
 
-func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
+func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, inlineMax int, key *sse.Key) (*payload.Write, error) {
 	inline := req.Body.Size >= 0 && req.Body.Size <= int64(inlineMax)
 	if !req.cached || inline { // a fresh permit, or a body that skips the volumes, needs no watch
 		return o.write(ctx, req.Body, set, inlineMax, key)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"minikv/internal/errs"
-	"minikv/internal/metacmd"
+	"minikv/internal/meta/metacmd"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )

@@ -3,7 +3,7 @@ package objects
 import (
 	"context"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/payload"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -158,7 +158,7 @@ func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
 		}
 	}
 	if b.rules != nil && b.rules.NotPublicACL && row().GetAcl() != nil {
-		return documents.AllowedACL(source.acl, &iam.Rules{NotPublicACL: true})
+		return bucketconfig.AllowedACL(source.acl, &iam.Rules{NotPublicACL: true})
 	}
 	return failed
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/payload"
 	"minikv/gateway/s3"
 	"minikv/internal/digest"

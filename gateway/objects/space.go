@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"minikv/internal/errs"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 )
 
 // Space tells a gateway about the free space of its store.

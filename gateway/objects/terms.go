@@ -1,8 +1,8 @@
 package objects
 
 import (
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 )
@@ -19,8 +19,8 @@ type Terms struct {
 	Pays bool // the request has x-amz-request-payer
 
 	// The authorization sets the following fields, even if it refuses the request.
-	Owner         string            // the bucket's owner; "" if the bucket was not read
-	Logging       documents.Logging // where the bucket's access logs are delivered
+	Owner         string               // the bucket's owner; "" if the bucket was not read
+	Logging       bucketconfig.Logging // where the bucket's access logs are delivered
 	RequesterPays bool
 	Charged       bool // the requester is charged for the request
 	ByACL         bool // an ACL allowed the request

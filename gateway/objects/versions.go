@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"context"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 

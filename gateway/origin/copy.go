@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/pace"
-	"minikv/internal/s3client"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -106,7 +106,7 @@ func noRetry(do func() error) error { return do() }
 // retryTriesMax and retryBackoff retry an origin that is restarting or busy for about two minutes.
 const retryTriesMax = 14
 
-var retryBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 20 * time.Second}
+var retryBackoff = throttle.Backoff{First: 100 * time.Millisecond, Max: 20 * time.Second}
 
 // retryWhileUnavailable returns a retryFunc that retries with backoff while the bucket's origin is
 // unavailable. If the origin is reachable and only this request fails, it gives up after a few

@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -41,7 +41,7 @@ type folder struct {
 	space space
 	mover *mover // nil unless Move is set
 
-	opening pace.Mutex
+	opening throttle.Mutex
 	opened  *miniofolder.Deployment
 
 	turn      chan struct{} // a lock that allows one pass at a time

@@ -11,9 +11,9 @@ import (
 
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // copier copies the keys of one pass.
@@ -118,7 +118,7 @@ func (c *copier) awaitSpace(ctx context.Context, want claim) (release func(), er
 			c.moved = 0
 			return nil, refusal
 		}
-		if err := pace.Sleep(ctx, measureEvery/10); err != nil {
+		if err := throttle.Sleep(ctx, measureEvery/10); err != nil {
 			return nil, err
 		}
 		space.forget()

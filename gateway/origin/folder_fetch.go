@@ -7,10 +7,10 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
-	"minikv/internal/miniofolder"
+	"minikv/internal/meta/metaquery"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -70,7 +70,7 @@ func (f *folderBucket) reserveForClient(ctx context.Context, k *miniofolder.Key)
 		case f.s.mover() == nil:
 			return nil, errs.E("origin", errs.StorageFull, "%s. The setting takeover.move frees the space of MinIO's files", errs.Message(err))
 		}
-		if err := pace.Sleep(ctx, measureEvery/10); err != nil {
+		if err := throttle.Sleep(ctx, measureEvery/10); err != nil {
 			return nil, err
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 )

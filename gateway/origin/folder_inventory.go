@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"minikv/gateway/origin/rows"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
 )
 

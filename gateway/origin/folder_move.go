@@ -22,10 +22,10 @@ import (
 
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // writtenMax limits the keys that wait for releaseWritten, to about 16 MiB. A sweep finds the rest.
@@ -38,7 +38,7 @@ type mover struct {
 	written  chan bucketKey
 	sweepDue atomic.Bool
 	urgent   atomic.Bool // makes the worker repeat a failed sweep at once
-	marking  pace.Mutex
+	marking  throttle.Mutex
 	survey   atomic.Pointer[moveSurvey] // the last one
 
 	mu      sync.Mutex

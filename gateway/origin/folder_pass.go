@@ -12,7 +12,7 @@ import (
 
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 )

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/stripe"
+	"minikv/internal/throttle"
 )
 
 // size is the amount of data in some keys.
@@ -59,7 +59,7 @@ type space struct {
 	admin         ops.Caller
 	codedBytesMin int // see FolderOptions
 
-	mu              pace.Mutex
+	mu              throttle.Mutex
 	measured        time.Time
 	usable          int64 // what fits until the store refuses writes
 	spare           int64 // what fits while a tenth of each disk stays free; may be negative

@@ -10,7 +10,7 @@ import (
 
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 )
 
 // lossCounts has the number of keys that have each kind of loss.

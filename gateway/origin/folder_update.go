@@ -14,7 +14,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"

@@ -3,7 +3,7 @@ package origin
 import (
 	"context"
 
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 )
 
 // folderWalkPage is small, because MinIO's metadata includes the data of objects up to 128 KiB.

@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 	folderLogEvery  = 10 * time.Second // how often it logs its progress
 )
 
-var folderRetry = pace.Backoff{First: time.Second, Max: 15 * time.Minute}
+var folderRetry = throttle.Backoff{First: time.Second, Max: 15 * time.Minute}
 
 // folderJob is what the worker remembers about a bucket.
 type folderJob struct {
@@ -67,7 +67,7 @@ func (s *Store) RunFolderCopy(ctx context.Context) {
 		if w.hasWork(ctx) {
 			w.takeTurn(ctx)
 		}
-		if pace.Sleep(ctx, folderPollEvery) != nil {
+		if throttle.Sleep(ctx, folderPollEvery) != nil {
 			return
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"minikv/gateway/keyring"
+	"minikv/internal/client/egress"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
-	"minikv/internal/reach"
 	"minikv/proto/metapb"
 )
 
@@ -157,8 +157,8 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 	o.Region = cmp.Or(o.Region, "us-east-1")
 	d := &document{Origin: o}
 	if _, _, err := newServer(d, secret, s.http).list(ctx, "", "", ""); err != nil {
-		if errors.Is(err, reach.ErrForbidden) {
-			err = errs.E(op, errs.InvalidRequest, "%s: %v", o.Endpoint, reach.ErrForbidden)
+		if errors.Is(err, egress.ErrForbidden) {
+			err = errs.E(op, errs.InvalidRequest, "%s: %v", o.Endpoint, egress.ErrForbidden)
 		}
 		return errs.WrapKind(op, errs.InvalidRequest, err)
 	}

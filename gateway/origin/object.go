@@ -11,10 +11,10 @@ import (
 
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
+	"minikv/internal/client/s3client"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 

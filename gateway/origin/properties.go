@@ -9,9 +9,9 @@ import (
 
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 

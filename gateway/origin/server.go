@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"minikv/internal/client/egress"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/reach"
-	"minikv/internal/s3client"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/sigv4"
 )
 
@@ -49,7 +49,7 @@ func (s *server) checkBucketExists(ctx context.Context) error {
 // retryAfterWaitMax is how long a client's request waits for an origin that has asked for a pause.
 const retryAfterWaitMax = 5 * time.Second
 
-func newServer(d *document, secret string, client *reach.Client) *server {
+func newServer(d *document, secret string, client *egress.Client) *server {
 	credentials := s3client.Static(d.AccessKey, secret, "")
 	return &server{
 		base: strings.TrimSuffix(d.Endpoint, "/") + "/" + sigv4.EncodePath(d.Bucket),

@@ -17,14 +17,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/client/egress"
 	"minikv/internal/errs"
-	"minikv/internal/reach"
 )
 
 // serve returns a server for the bucket "old" on a test server that runs h.
 func serve(t *testing.T, h http.HandlerFunc) *server {
 	server := httptest.NewServer(h)
-	client := reach.New(reach.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
+	client := egress.New(egress.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
 	t.Cleanup(func() { client.Close(); server.Close() })
 	return newServer(&document{Origin: Origin{Endpoint: server.URL, Bucket: "old"}}, "", client)
 }

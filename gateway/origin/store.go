@@ -9,8 +9,8 @@ import (
 
 	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
+	"minikv/internal/client/egress"
 	"minikv/internal/errs"
-	"minikv/internal/reach"
 	"minikv/proto/metapb"
 )
 
@@ -20,7 +20,7 @@ import (
 type Store struct {
 	objects.Metadata
 	ring    *keyring.Ring
-	http    *reach.Client
+	http    *egress.Client
 	objects *objects.Objects // the object layer that uses this Store; set by Serve
 	folder  *folder          // nil unless UseFolder was called
 
@@ -38,7 +38,7 @@ type Store struct {
 
 // Over returns a Store that wraps meta. ring decrypts the secret keys of origins, and client sends
 // the requests to them. The caller must call Serve before using the Store, and Close afterwards.
-func Over(meta objects.Metadata, ring *keyring.Ring, client *reach.Client) *Store {
+func Over(meta objects.Metadata, ring *keyring.Ring, client *egress.Client) *Store {
 	s := &Store{Metadata: meta, ring: ring, http: client, buckets: make(map[string]*metapb.BucketRow), sources: make(map[string]cachedSource)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	ring.Also(s.reseal)

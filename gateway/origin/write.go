@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

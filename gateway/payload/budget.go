@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 )
 
 // Fairness between accounts (P6). The last quarter of a budget's common part (the memory outside

@@ -8,7 +8,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"minikv/gateway/internal/frame"
+	"minikv/gateway/payload/frame"
 	"minikv/internal/digest"
 	"minikv/internal/object"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -29,7 +29,7 @@ func TestCompressedBodiesOfEverySizeAndRange(t *testing.T) {
 	for _, blobSize := range []uint32{64 << 10, 4 << 20} {
 		s := codedStore(t, newCluster(1, 1, 4, blobSize), Options{})
 		for i, size := range []int{4097, 64 << 10, frameLen - 1, frameLen, frameLen + 1, 2 * frameLen, len(mixed)} {
-			for j, key := range []*seal.Key{nil, storageKey} {
+			for j, key := range []*sse.Key{nil, storageKey} {
 				b := mixed[:size]
 				_, run := put(t, s, b, WriteOptions{Compress: true, Key: key, Size: -int64((i + j) % 2)})
 				require.Less(t, run.GetFrames().GetLength(), uint64(size)*7/8)

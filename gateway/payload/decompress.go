@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 
-	"minikv/gateway/internal/frame"
+	"minikv/gateway/payload/frame"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 )

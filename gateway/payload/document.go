@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // A document, such as a batch or its response, is in memory as a whole. It waits for a slow client
@@ -60,7 +60,7 @@ type outgoing struct {
 	account string
 	moved   func()
 
-	mu     pace.Mutex
+	mu     throttle.Mutex
 	rest   []byte
 	slot   grant
 	queue  *spoolQueue // if not nil, it has replaced rest

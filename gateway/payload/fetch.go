@@ -7,7 +7,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 

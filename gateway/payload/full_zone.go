@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 )
 
 // A zone that is only full has not failed, so no write goes on without it (P9). As in spread.go,

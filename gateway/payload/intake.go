@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
+	"minikv/internal/throttle"
 )
 
 // errSlowClient is how an intake tells its upload to call setAside. It never leaves the package.
@@ -24,7 +24,7 @@ type intake struct {
 
 	// mu guards the fields below, and the buffers and the hasher of the upload. The upload holds it,
 	// except while it waits for its client.
-	mu       pace.Mutex
+	mu       throttle.Mutex
 	slot     grant // zero once the client has proved fast
 	pace     clientPace
 	watchdog *time.Timer // nil before the first wait

@@ -9,8 +9,8 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/stripe"
-	"minikv/internal/tracing"
+	"minikv/internal/storage/stripe"
+	"minikv/internal/telemetry/tracing"
 	"minikv/proto/metapb"
 )
 

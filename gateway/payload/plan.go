@@ -3,14 +3,14 @@ package payload
 import (
 	"context"
 
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 // Keys returns the cipher that decrypts a run, given the run's stored encryption parameters.
-type Keys func(context.Context, *metapb.Cipher) (*seal.Cipher, error)
+type Keys func(context.Context, *metapb.Cipher) (*sse.Cipher, error)
 
 // Slices iterates over the slices (byte ranges of runs) that make up a body. The first slice begins
 // at the first requested byte. After the last slice, it returns nil.
@@ -50,7 +50,7 @@ type readOp struct {
 	frames *frameRange
 
 	// cipher is set if the data is encrypted. The read then covers whole encrypted blocks.
-	cipher      *seal.Cipher
+	cipher      *sse.Cipher
 	blob, block uint32 // index of the blob in the run, and of the first block in the blob
 	bufOffset   int    // offset in the buffer that the stored bytes are read to
 	skip        int    // decrypted bytes that precede the requested ones
@@ -102,7 +102,7 @@ type runBlobs struct {
 	ranges       []*metapb.CounterRange // the remaining ranges; the first contains the current blob
 	skipped      uint64                 // number of blobs in the ranges that precede ranges[0]
 	size, length uint64                 // size of one blob, and total length, before encryption
-	cipher       *seal.Cipher           // nil if the run is not encrypted
+	cipher       *sse.Cipher            // nil if the run is not encrypted
 }
 
 // nextRead plans the next read, for a buffer of limit bytes. It must be called only while p.left >

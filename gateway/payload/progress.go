@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 )
 
 // progressChecks is the number of consecutive checks that must find no progress before a volume is

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -25,14 +25,14 @@ const (
 	farBytesMax = 24 << 20
 )
 
-var farReadLimits = pace.WindowLimits{Target: 4 * time.Second, Min: 2 << 20, Start: farBytesMax, Max: farBytesMax}
+var farReadLimits = throttle.WindowLimits{Target: 4 * time.Second, Min: 2 << 20, Start: farBytesMax, Max: farBytesMax}
 
 // readAhead is what a Reader has learned about the links to its volumes.
 type readAhead struct {
-	linked       bool         // the store has volumes on other nodes
-	farLeft      int          // the number of reads for which the Reader stays far
-	largeStripes bool         // the latest read was from a stripe that exceeds a large buffer
-	window       *pace.Window // nil until the Reader is far for the first time
+	linked       bool             // the store has volumes on other nodes
+	farLeft      int              // the number of reads for which the Reader stays far
+	largeStripes bool             // the latest read was from a stripe that exceeds a large buffer
+	window       *throttle.Window // nil until the Reader is far for the first time
 }
 
 func hasLinks(l *metapb.Layout) bool {
@@ -87,7 +87,7 @@ func (a *readAhead) learn(f *pendingRead) {
 func (a *readAhead) becomeFar() {
 	a.farLeft = farReads
 	if a.window == nil {
-		a.window = pace.NewWindow(farReadLimits)
+		a.window = throttle.NewWindow(farReadLimits)
 	}
 }
 
@@ -116,12 +116,12 @@ func (r *Reader) aheadBytes() (n int64) {
 }
 
 // fetchTimed performs a read, and measures it for the read-ahead. window may be nil.
-func (r *Reader) fetchTimed(f *pendingRead, window *pace.Window) {
+func (r *Reader) fetchTimed(f *pendingRead, window *throttle.Window) {
 	if !r.links.linked {
 		f.c, f.err = r.s.fetch(r.ctx, f.p, f.c)
 		return
 	}
-	var transfer pace.Transfer
+	var transfer throttle.Transfer
 	if window != nil {
 		transfer = window.BeginAnyway(int64(f.bytes))
 		defer transfer.Release()

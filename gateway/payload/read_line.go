@@ -6,21 +6,21 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // The reads of far Readers wait in line for each volume. Each running read has a connection of its
 // own, and TCP fills a long link with a few connections that are always busy, but not with many
 // that keep starting again.
 
-var readLineLimits = pace.WindowLimits{Target: 250 * time.Millisecond, Min: 1, Start: 1, Max: farBytesMax}
+var readLineLimits = throttle.WindowLimits{Target: 250 * time.Millisecond, Min: 1, Start: 1, Max: farBytesMax}
 
 // readLine holds the far reads from one volume.
 type readLine struct {
-	window *pace.Window
+	window *throttle.Window
 
 	mu      sync.Mutex
-	running []*pace.Progress
+	running []*throttle.Progress
 }
 
 // silence returns the time since any of the running reads received data.
@@ -36,22 +36,22 @@ func (l *readLine) silence() time.Duration {
 	return least
 }
 
-func (l *readLine) enter(p *pace.Progress) {
+func (l *readLine) enter(p *throttle.Progress) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running = append(l.running, p)
 }
 
-func (l *readLine) leave(p *pace.Progress) {
+func (l *readLine) leave(p *throttle.Progress) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.running = slices.DeleteFunc(l.running, func(other *pace.Progress) bool { return other == p })
+	l.running = slices.DeleteFunc(l.running, func(other *throttle.Progress) bool { return other == p })
 }
 
 func (s *Store) readLineOf(volume uint32) *readLine {
 	line, ok := s.readLines.Load(volume)
 	if !ok {
-		line, _ = s.readLines.LoadOrStore(volume, &readLine{window: pace.NewWindow(readLineLimits)})
+		line, _ = s.readLines.LoadOrStore(volume, &readLine{window: throttle.NewWindow(readLineLimits)})
 	}
 	return line.(*readLine)
 }
@@ -73,7 +73,7 @@ func (s *Store) readInTurn(ctx context.Context, v Volume, number uint32, n int, 
 		return err
 	}
 	defer transfer.Release()
-	ctx, progress := pace.WithProgress(ctx)
+	ctx, progress := throttle.WithProgress(ctx)
 	line.enter(progress)
 	defer line.leave(progress)
 	w.run(progress)

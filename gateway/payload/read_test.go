@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -482,7 +482,7 @@ func TestReadsTellVolumesWhereTheyEnd(t *testing.T) {
 		c, read := newCluster(3, 3, 4, 4<<20), ReadOptions{}
 		if trial&2 != 0 {
 			opt.Key = storageKey
-			read.Keys = func(_ context.Context, c *metapb.Cipher) (*seal.Cipher, error) { return storageKey.Open(c) }
+			read.Keys = func(_ context.Context, c *metapb.Cipher) (*sse.Cipher, error) { return storageKey.Open(c) }
 		}
 		if trial&4 != 0 {
 			opt.Code = code

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // A read that still receives data is not repeated elsewhere, because on a slow link the second copy
@@ -48,7 +48,7 @@ func (s *Store) sampleRead(ctx context.Context, read func(context.Context) error
 	if err := read(ctx); err != nil {
 		return err
 	}
-	if p := pace.ProgressOf(ctx); p != nil {
+	if p := throttle.ProgressOf(ctx); p != nil {
 		s.lastRead.Store(&readSample{began: p.Began, took: time.Since(p.Began), rate: p.Rate()})
 	}
 	return nil
@@ -64,7 +64,7 @@ func (s *Store) silenceMax() time.Duration {
 }
 
 // isOutpaced reports whether another read was far quicker at the same time.
-func (s *Store) isOutpaced(p *pace.Progress) bool {
+func (s *Store) isOutpaced(p *throttle.Progress) bool {
 	other := s.lastRead.Load()
 	if other == nil || time.Since(p.Began) < 2*s.hedge { // a new connection is slow at first
 		return false
@@ -76,7 +76,7 @@ func (s *Store) isOutpaced(p *pace.Progress) bool {
 // watchedRead is a running read whose caller looks for stalls.
 type watchedRead struct {
 	mu       sync.Mutex
-	progress *pace.Progress
+	progress *throttle.Progress
 	line     *readLine // not nil while the read waits
 	volume   uint32    // the volume of line
 }
@@ -87,7 +87,7 @@ type watchedReadKey struct{}
 // waits in the line of its volume.
 func watchRead(ctx context.Context, far bool) (context.Context, *watchedRead) {
 	w := new(watchedRead)
-	ctx, w.progress = pace.WithProgress(ctx)
+	ctx, w.progress = throttle.WithProgress(ctx)
 	if far {
 		ctx = context.WithValue(ctx, watchedReadKey{}, w)
 	}
@@ -106,7 +106,7 @@ func (w *watchedRead) wait(line *readLine, volume uint32) {
 	w.line, w.volume = line, volume
 }
 
-func (w *watchedRead) run(progress *pace.Progress) {
+func (w *watchedRead) run(progress *throttle.Progress) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.line, w.progress = nil, progress

@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/seal"
-	"minikv/internal/layout"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -35,10 +35,10 @@ func (v *linkedVolume) ReadAt(ctx context.Context, id object.BlobID, dst []byte,
 		if v.parts > 0 && i == v.parts {
 			wait = time.Hour
 		}
-		if err := pace.Sleep(ctx, wait); err != nil {
+		if err := throttle.Sleep(ctx, wait); err != nil {
 			return 0, err
 		}
-		pace.ProgressOf(ctx).Add(part)
+		throttle.ProgressOf(ctx).Add(part)
 	}
 	return n, err
 }
@@ -149,7 +149,7 @@ func TestReadLeavesAVolumeThatOthersOutpace(t *testing.T) {
 func TestFarReadsDecodeTheNearestPieces(t *testing.T) {
 	for name, c := range map[string]struct {
 		code object.Code
-		key  *seal.Key
+		key  *sse.Key
 		lost uint32
 	}{
 		"2+2":               {code: twoPlusTwo},

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"

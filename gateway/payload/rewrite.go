@@ -7,18 +7,18 @@ import (
 	"maps"
 	"sync/atomic"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
 // Rewrite copies the stored bytes of a run to a new run with another code, and reads that back. The
 // new run has the same blobs in the same order, so it needs no key. Unlike Write, Rewrite never
 // falls back to replicas. It returns errs.Corrupt or errs.BlobMissing if the old run is unreadable.
-func (s *Store) Rewrite(ctx context.Context, run *metapb.Run, code object.Code, limit *pace.Pace) (*Write, error) {
+func (s *Store) Rewrite(ctx context.Context, run *metapb.Run, code object.Code, limit *throttle.Pace) (*Write, error) {
 	const op = "payload.Rewrite"
 	_, length := object.StoredRun(run)
 	source := s.newStoredReader(ctx, run, limit)
@@ -48,7 +48,7 @@ func (w *Write) readBack(ctx context.Context, code object.Code, sum uint32) erro
 	if _, differs := layout.RecodeFrom(written.Run, code, w.s.opt.CodedBytesMin); differs {
 		return errs.E("payload.Rewrite", errs.Unavailable, "this gateway does not know the pool %v", code)
 	}
-	copied := w.s.newStoredReader(ctx, written.Run, pace.New(nil, 0))
+	copied := w.s.newStoredReader(ctx, written.Run, throttle.New(nil, 0))
 	buf := make([]byte, min(w.size, chunkLarge))
 	discard := struct{ io.Writer }{io.Discard} // hides ReadFrom, which would ignore buf
 	if _, err := io.CopyBuffer(discard, copied, buf); err != nil {
@@ -64,14 +64,14 @@ func (w *Write) readBack(ctx context.Context, code object.Code, sum uint32) erro
 type storedReader struct {
 	ctx    context.Context
 	s      *Store
-	limit  *pace.Pace
+	limit  *throttle.Pace
 	blobs  runBlobs
 	offset uint64
 	sum    hash.Hash32
 	err    error
 }
 
-func (s *Store) newStoredReader(ctx context.Context, run *metapb.Run, limit *pace.Pace) *storedReader {
+func (s *Store) newStoredReader(ctx context.Context, run *metapb.Run, limit *throttle.Pace) *storedReader {
 	size, length := object.StoredRun(run)
 	blobs := runBlobs{base: object.RunBase(run.Base), ranges: run.Ranges, size: uint64(size), length: length}
 	return &storedReader{ctx: ctx, s: s, limit: limit, blobs: blobs, sum: crc32c.New()}

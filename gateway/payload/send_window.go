@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Blobs wait in line for each volume, and about a second of its measured rate is in flight. A slow
@@ -25,15 +25,15 @@ const sendBytesMax = 2 * backlogPerVolume
 const urgentAfter = 5 * time.Second
 
 var (
-	remoteSendLimits = pace.WindowLimits{Target: time.Second, Min: 1 << 20, Start: 8 << 20, Max: sendBytesMax}
+	remoteSendLimits = throttle.WindowLimits{Target: time.Second, Min: 1 << 20, Start: 8 << 20, Max: sendBytesMax}
 	// A volume in this process has no link. Its window limits the buffers that a hung disk keeps (P7).
-	localSendLimits = pace.WindowLimits{Target: time.Second, Min: sendBytesMax, Start: sendBytesMax, Max: sendBytesMax}
+	localSendLimits = throttle.WindowLimits{Target: time.Second, Min: sendBytesMax, Start: sendBytesMax, Max: sendBytesMax}
 )
 
 // sendWindows holds the windows of all volumes.
 type sendWindows struct {
 	mu      sync.Mutex
-	windows map[sendLine]*pace.Window
+	windows map[sendLine]*throttle.Window
 }
 
 type sendLine struct {
@@ -41,7 +41,7 @@ type sendLine struct {
 	local, bulk bool
 }
 
-func (s *sendWindows) of(l *lane, bytes int) *pace.Window {
+func (s *sendWindows) of(l *lane, bytes int) *throttle.Window {
 	line := sendLine{volume: l.number, local: mayHang(l.volume), bulk: bytes >= bulkBytesMin}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,7 +50,7 @@ func (s *sendWindows) of(l *lane, bytes int) *pace.Window {
 		if line.local {
 			limits = localSendLimits
 		}
-		s.windows[line] = pace.NewWindow(limits)
+		s.windows[line] = throttle.NewWindow(limits)
 	}
 	return s.windows[line]
 }

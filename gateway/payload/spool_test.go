@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/errs"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -227,7 +227,7 @@ func TestSpooledUploadsStoreTheirBytes(t *testing.T) {
 			var keys Keys
 			if random.IntN(2) == 0 {
 				opt.Key = storageKey
-				keys = func(_ context.Context, c *metapb.Cipher) (*seal.Cipher, error) { return storageKey.Open(c) }
+				keys = func(_ context.Context, c *metapb.Cipher) (*sse.Cipher, error) { return storageKey.Open(c) }
 			}
 			plan := func(int) (time.Duration, int) {
 				return time.Duration(random.IntN(2)*random.IntN(1500)) * time.Millisecond, 1 + random.IntN(1<<(10+random.IntN(10)))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

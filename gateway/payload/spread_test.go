@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -81,7 +81,7 @@ func TestEveryWriterAwaitsTheSecondZone(t *testing.T) {
 		small, err := s.Small(body(1000), WriteOptions{})
 		require.NoError(t, err)
 		require.NoError(t, s.WriteMany(t.Context(), []*Write{small}))
-		converted, err := s.Rewrite(t.Context(), written.Run, 0, pace.New(nil, 0))
+		converted, err := s.Rewrite(t.Context(), written.Run, 0, throttle.New(nil, 0))
 		require.NoError(t, err)
 		for _, w := range []*Write{small, converted} {
 			written, err := w.Written(t.Context())
@@ -145,7 +145,7 @@ func TestOnlyNewDataIsAcceptedInOneZone(t *testing.T) {
 		requireSpread(t, c, written, layout.SeveralNodes)
 		require.Zero(t, time.Since(began))
 
-		_, err := s.Rewrite(t.Context(), written.Run, 0, pace.New(nil, 0))
+		_, err := s.Rewrite(t.Context(), written.Run, 0, throttle.New(nil, 0))
 		require.ErrorIs(t, err, errConfined)
 		staged, err := s.Stored(&metapb.InlineRow{Data: body(1000), Crc: crc32c.Checksum(body(1000))})
 		require.NoError(t, err)

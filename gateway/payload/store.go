@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"minikv/gateway/internal/frame"
+	"minikv/gateway/payload/frame"
 	"minikv/internal/digest/hashlanes"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Defaults and limits for uploads and reads.
@@ -150,7 +150,7 @@ func NewStore(p Placement, opt Options) *Store {
 
 		follows: make(chan struct{}, followsMax),
 		late:    lateCalls{bytesMax: opt.BudgetBytes / lateBudgetDivisor, volumes: map[uint32]*lateVolume{}},
-		sends:   sendWindows{windows: map[sendLine]*pace.Window{}},
+		sends:   sendWindows{windows: map[sendLine]*throttle.Window{}},
 	}
 	s.reads.headroom, s.reads.spare = readHeadroomDivisor, spareReadBytes
 	s.spool = newSpool(opt, s.writes)

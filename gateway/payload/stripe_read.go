@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/layout"
+	"minikv/internal/storage/stripe"
 	"minikv/proto/metapb"
 )
 

@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/layout"
+	"minikv/internal/storage/stripe"
 	"minikv/proto/metapb"
 )
 
@@ -50,7 +50,7 @@ func codedStore(t testing.TB, c *cluster, opt Options) *Store {
 	return s
 }
 
-var storageKey = &seal.Key{Secret: make([]byte, seal.KeyLen)}
+var storageKey = &sse.Key{Secret: make([]byte, sse.KeyLen)}
 
 // text returns n bytes that compress to a little more than half their size.
 func text(n int) []byte {
@@ -125,7 +125,7 @@ func confirmedRun(t testing.TB, s *Store, w *Write) *metapb.Run {
 func get(s *Store, run *metapb.Run, off, n int) ([]byte, error) {
 	var opt ReadOptions
 	if run.Cipher != nil {
-		opt.Keys = func(_ context.Context, c *metapb.Cipher) (*seal.Cipher, error) { return storageKey.Open(c) }
+		opt.Keys = func(_ context.Context, c *metapb.Cipher) (*sse.Cipher, error) { return storageKey.Open(c) }
 	}
 	r, err := s.NewReader(context.Background(), OneSlice(run, uint64(off), uint64(n)), uint64(n), opt)
 	if err != nil {

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"minikv/gateway/seal"
+	"minikv/gateway/payload/sse"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 
@@ -23,7 +23,7 @@ type WriteOptions struct {
 	// instead of on volumes. If it is 0, no body is inline.
 	InlineMax int
 	// Key, if not nil, encrypts the body.
-	Key *seal.Key
+	Key *sse.Key
 	// Code is the erasure code for the blobs that are large enough. If it is 0, or the layout has no
 	// pool with that code, all blobs are replicated.
 	Code object.Code
@@ -53,7 +53,7 @@ type Write struct {
 	frames       *framer     // nil if the body is not compressed
 	original     *metapb.Run // the run that Rewrite copies, or nil
 	inline       []byte      // the whole body, if it is inline
-	cipher       *seal.Cipher
+	cipher       *sse.Cipher
 	cipherParams *metapb.Cipher // stored encryption parameters; nil if not encrypted
 	scratch      [1]byte        // buffer for reading the body's io.EOF
 	account      string

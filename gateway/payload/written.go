@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/storage/layout"
 	"minikv/proto/metapb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 )
 

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 )
 
 // FuzzGrants checks that the grants in a header are either refused with a 400 or survive a round

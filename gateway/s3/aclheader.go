@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 )
 
 // ACLHeader returns the request headers that set the ACL a. It uses x-amz-acl for a canned ACL, and

@@ -1,7 +1,7 @@
 // Package s3 implements the wire format of the S3 protocol: errors, request targets, routing,
 // headers, conditions, ranges, checksums and XML. It has no server, storage or state, and uses
 // net/http only for header types, constants and date parsing. The handlers are in
-// gateway/internal/s3api.
+// gateway/api/s3api.
 //
 // Start with [ParseTarget], which splits a request URI into a [Target], and [Route], which finds
 // the request's [Operation] in the table in optable.go. The Parse functions read the headers, query

@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/space"
+	"minikv/internal/storage/layout"
+	"minikv/internal/storage/space"
 )
 
 // kindCodes maps error kinds to S3 error codes. Kinds that are not listed become InternalError.

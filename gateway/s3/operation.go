@@ -1,6 +1,6 @@
 package s3
 
-import "minikv/gateway/iam"
+import "minikv/gateway/auth/iam"
 
 // State describes how this store supports an S3 operation.
 type State uint8
@@ -17,7 +17,7 @@ const (
 	// with 501. See [Operation.Keeps].
 	Unchanged State = 4
 	// Document operations read, write or delete the bucket document that Operation.Query names. See
-	// package gateway/documents.
+	// package gateway/bucketconfig.
 	Document State = 5
 )
 

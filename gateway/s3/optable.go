@@ -1,6 +1,6 @@
 package s3
 
-import "minikv/gateway/iam"
+import "minikv/gateway/auth/iam"
 
 // operations lists every operation of the S3 API model. The columns are the name, method, level,
 // query key, required value of that key, second query key, header, state, and the IAM action that

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/iam/policy"
+	"minikv/internal/policy"
 )
 
 func TestRoute(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 )
 
 func TestWaitForTheCoordinatorsDiskEndsInSlowDown(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // Limits on the structure of an XML request body.
@@ -44,7 +44,7 @@ func ParseXML(body []byte, root string, fn func(x *XMLReader) error) error {
 	if len(body) == 0 {
 		return NewError(CodeMissingRequestBodyError, "")
 	}
-	text := saved.Text(body)
+	text := textenc.Text(body)
 	known := knownCharset
 	// The body was converted from UTF-16, and its XML declaration may still name that encoding.
 	if !bytes.HasSuffix(body, text) {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"minikv/internal/errs"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // The names of the files in a certificate directory. All are readable only by their owner.
@@ -51,7 +51,7 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(saved.Text(cert), saved.Text(key))
+	return tls.X509KeyPair(textenc.Text(cert), textenc.Text(key))
 }
 
 // SaveNode writes <node>.crt and <node>.key to dir. It returns errs.Conflict instead of overwriting

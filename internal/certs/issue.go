@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // The default validity periods of new certificates.
@@ -73,8 +73,8 @@ func NewCA(name string, now time.Time, validity time.Duration) (*CA, error) {
 // ParseCA reads a CA from PEM.
 func ParseCA(p Pair) (*CA, error) {
 	const op = "certs.ParseCA"
-	c, _ := pem.Decode(saved.Text(p.Cert))
-	k, _ := pem.Decode(saved.Text(p.Key))
+	c, _ := pem.Decode(textenc.Text(p.Cert))
+	k, _ := pem.Decode(textenc.Text(p.Key))
 	if c == nil || c.Type != pemCert || k == nil || k.Type != pemKey {
 		return nil, errs.E(op, errs.Invalid, "expected the PEM blocks %q and %q", pemCert, pemKey)
 	}

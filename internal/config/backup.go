@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"minikv/internal/repo"
-	"minikv/internal/repo/target"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/backuprepo/target"
 	"minikv/internal/units"
 )
 
@@ -16,7 +16,7 @@ type Backup struct {
 	To           target.Location
 	PasswordFile string
 	Every        time.Duration // 0 if backups are made only on request
-	Keep         repo.Retention
+	Keep         backuprepo.Retention
 	Lock         time.Duration // 0 without object lock
 	Limit        int64
 
@@ -46,7 +46,7 @@ var backupSettings = []*setting{
 	{key: "backup.keep", typ: "list", def: "last=7,daily=7,weekly=4,monthly=6", group: groupBackup,
 		allowed: "last, daily, weekly, monthly and yearly, each with a number up to 1000",
 		usage:   "how many backups are retained: the last ones, and the newest complete one of each day, week, month and year",
-		set:     fieldSetter(func(c *Config) *repo.Retention { return &c.Backup.Keep }, withReason(repo.ParseRetention))},
+		set:     fieldSetter(func(c *Config) *backuprepo.Retention { return &c.Backup.Keep }, withReason(backuprepo.ParseRetention))},
 	{key: "backup.lock", typ: "duration", def: "off", group: groupBackup, allowed: "off, or a duration from 1s to 366d",
 		usage: "how long object lock protects each backup; nobody can delete its files for up to twice that time",
 		set:   fieldSetter(func(c *Config) *time.Duration { return &c.Backup.Lock }, parseBackupPeriod)},

@@ -19,7 +19,7 @@ type Bucket struct {
 
 const allowedBuckets = "bucket names of 3 to 63 characters, separated by commas; each may be followed by :versioned, :locked and what everybody may do (:download, :list, :upload, :delete)"
 
-// anonymousWords are the words of anonymous.ParseMode that grant something.
+// anonymousWords are the words of publicaccess.ParseMode that grant something.
 var anonymousWords = []string{"download", "list", "upload", "delete", "public"}
 
 // ParseBucket parses a bucket name with options, such as photos:versioned:download.

@@ -21,10 +21,10 @@ import (
 	"strings"
 	"time"
 
-	"minikv/internal/election"
-	"minikv/internal/ldap"
+	"minikv/internal/client/ldap"
+	"minikv/internal/cluster/election"
 
-	"minikv/internal/notifyconfig"
+	"minikv/internal/config/notifyconfig"
 )
 
 // The well-known credentials of --dev. They are refused unless the server listens only on loopback

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"minikv/internal/ldap"
+	"minikv/internal/client/ldap"
 )
 
 // ldapSettings accept any address, DN and filter. Package ldap checks those when it connects, so

@@ -9,7 +9,7 @@ import (
 	"github.com/knadh/koanf/v2"
 	"go.yaml.in/yaml/v3"
 
-	"minikv/internal/notifyconfig"
+	"minikv/internal/config/notifyconfig"
 )
 
 const notifyKey = "notify.targets"

@@ -12,14 +12,14 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"minikv/internal/lazyregexp"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // ParseYAML parses a file that holds one YAML document, and returns the document's root node, or
 // nil if the file has no content. It refuses a second document, which a plain parser would drop
 // silently. Errors name the line and never quote it, because it may hold a secret.
 func ParseYAML(b []byte) (*yaml.Node, error) {
-	b = saved.Text(b)
+	b = textenc.Text(b)
 	if err := findOddSpace(b); err != nil {
 		return nil, err
 	}

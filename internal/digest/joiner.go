@@ -13,7 +13,7 @@ import (
 	"github.com/minio/sha256-simd"
 	"github.com/zeebo/xxh3"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 )
 

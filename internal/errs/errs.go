@@ -2,8 +2,8 @@
 // Create errors with E, Wrap and WrapKind, and classify them with KindOf and Is.
 //
 // Kinds are stored in the Raft log (as recorded results) and sent over RPC by number, so a number
-// is never reused. A table in gateway/s3 maps kinds to S3 error codes, and a table in internal/rpc
-// maps them to gRPC codes.
+// is never reused. A table in gateway/s3 maps kinds to S3 error codes, and a table in
+// internal/cluster/rpc maps them to gRPC codes.
 package errs
 
 import (

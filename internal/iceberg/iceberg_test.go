@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 	"minikv/internal/object"
 )
 

@@ -3,7 +3,7 @@ package iceberg
 import (
 	"strings"
 
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 )
 
 // ExpiringRule returns the ID of an enabled lifecycle rule that can expire current objects at one

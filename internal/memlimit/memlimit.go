@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // None is the limit of a process that has no memory limit.
@@ -58,7 +58,7 @@ func Reserve(ctx context.Context, bytes int64) error {
 			return errs.E(op, errs.SlowDown, "deriving a key needs %d MiB of memory, which the server's limit of %d MiB does not leave; try again, or raise the limit",
 				bytes>>20, limit>>20)
 		}
-		if err := pace.Sleep(ctx, reservePoll); err != nil {
+		if err := throttle.Sleep(ctx, reservePoll); err != nil {
 			return errs.Wrap(op, err)
 		}
 	}

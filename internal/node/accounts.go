@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/config"
 	"minikv/internal/node/process"
 )

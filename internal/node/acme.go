@@ -12,11 +12,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/door"
-	"minikv/internal/acme"
+	"minikv/gateway/server/httpserver"
 	"minikv/internal/certs"
 	"minikv/internal/config"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/acme"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/telemetry"
 )
 
@@ -62,8 +62,8 @@ func (n *Node) listenForChallenges(log *zap.Logger) (net.Listener, error) {
 	if err != nil {
 		return nil, config.PortError("acme.address", err)
 	}
-	limits := door.Limits{Total: challengeConnectionsMax, PerAddress: challengeConnectionsPerAddressMax, Log: log, Refused: &n.refused}
-	return door.Limit(l, limits), nil
+	limits := httpserver.Limits{Total: challengeConnectionsMax, PerAddress: challengeConnectionsPerAddressMax, Log: log, Refused: &n.refused}
+	return httpserver.Limit(l, limits), nil
 }
 
 // acmeURL returns the URL of the S3 port under the first name of the certificate.
@@ -72,7 +72,7 @@ func (n *Node) acmeURL() string {
 	return strings.TrimSuffix("https://"+net.JoinHostPort(n.cfg.ACME.Domains[0], port), ":443")
 }
 
-var _ admin.ACMEReporter = (*backend)(nil)
+var _ clusterops.ACMEReporter = (*backend)(nil)
 
 // ACME returns the state of the automatic certificate, or nil if there is none.
 func (b *backend) ACME() *acme.Status {

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"minikv/gateway/audit"
-	"minikv/internal/reach"
+	"minikv/gateway/server/audit"
+	"minikv/internal/client/egress"
 )
 
 // openAudit opens the audit log, if the settings name a file, a webhook or a bucket for it.
@@ -11,7 +11,7 @@ func (n *Node) openAudit() (err error) {
 		return nil
 	}
 	// The address comes from the operator, and a refusal would only lose the records.
-	client := reach.New(reach.Options{Private: true, Allowed: n.cfg.ReachAllow, Dial: n.opt.DialOutside})
+	client := egress.New(egress.Options{Private: true, Allowed: n.cfg.ReachAllow, Dial: n.opt.DialOutside})
 	hook := audit.HookOptions{URL: n.cfg.AuditWebhook, Token: n.cfg.AuditWebhookToken, Client: client}
 	n.audit, err = audit.Open(audit.Options{File: n.cfg.AuditFile, Log: n.log, Hook: hook})
 	if err != nil {

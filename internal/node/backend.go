@@ -11,29 +11,29 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator"
-	"minikv/coordinator/member"
+	"minikv/coordinator/membership"
 	"minikv/gateway"
 	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
+	"minikv/internal/cluster/linkprobe"
+	"minikv/internal/cluster/metaclient"
+	"minikv/internal/cluster/rpc"
+	"minikv/internal/cluster/rpc/secure"
 	"minikv/internal/config"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
-	"minikv/internal/links"
-	"minikv/internal/metaclient"
-	"minikv/internal/node/admin"
 	"minikv/internal/node/backups"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/rpc"
-	"minikv/internal/rpc/secure"
 	"minikv/internal/telemetry"
 	"minikv/proto/coordpb"
 )
 
 // backend is the storage side of a node, on which its gateway is built: the coordinator and the
 // volumes of this process, and the connections to those of other nodes. A single process is a
-// cluster of one node without RPC or Raft ports. Package member handles joining the cluster and
+// cluster of one node without RPC or Raft ports. Package membership handles joining the cluster and
 // heartbeats.
 type backend struct {
 	*volumes
@@ -51,17 +51,17 @@ type backend struct {
 	tasks  sync.WaitGroup // goroutines that end when ctx is canceled
 
 	security    *secure.Config
-	ports       *member.Ports
+	ports       *membership.Ports
 	pool        *rpc.Pool
 	server      *rpc.Server
 	serveDone   chan error
 	rpcVolumes  atomic.Pointer[[]rpc.LocalVolume] // the open volumes, as the RPC server serves them
 	remote      *rpc.CoordinatorClient
-	leader      *member.Leader
+	leader      *membership.Leader
 	coord       *coordinator.Coordinator                // nil without the coordinator role
 	openedCoord atomic.Pointer[coordinator.Coordinator] // coord, for the volumes, which start before it
 	peers       *peers
-	links       *links.Monitor // nil for a single process
+	links       *linkprobe.Monitor // nil for a single process
 	relay       *rpc.Relay
 	badReplicas atomic.Uint64
 	hints       leaderHints
@@ -73,8 +73,8 @@ type backend struct {
 	gateway    atomic.Pointer[gateway.Gateway] // nil until the gateway is attached
 
 	info      *nodeInfo
-	awaiting  member.Waiting
-	member    *member.Node
+	awaiting  membership.Waiting
+	member    *membership.Node
 	wasMember atomic.Bool // this node has joined a cluster, in this run or an earlier one
 
 	diskUse       diskUseMeter
@@ -83,7 +83,7 @@ type backend struct {
 
 var (
 	_ objects.Metadata       = (*metaclient.Client)(nil)
-	_ metaclient.Coordinator = (*member.Leader)(nil)
+	_ metaclient.Coordinator = (*membership.Leader)(nil)
 )
 
 func newBackend(n *Node, self *nodeInfo) *backend {
@@ -104,7 +104,7 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 	if err = b.setUpSecurity(); err != nil {
 		return err
 	}
-	if b.ports, err = member.Listen(ctx, b.opt.Listen, cfg, b.security.CheckListener, &b.awaiting, b.log); err != nil {
+	if b.ports, err = membership.Listen(ctx, b.opt.Listen, cfg, b.security.CheckListener, &b.awaiting, b.log); err != nil {
 		return err
 	}
 	if b.pool, err = rpc.NewPool(b.security); err != nil {
@@ -121,10 +121,10 @@ func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (er
 		calls.Ended(peer, method, took, kind, traceID)
 	}
 	b.remote = rpc.NewCoordinatorClient(b.pool, rpc.CoordinatorConfig{ElectionTimeout: cfg.ElectionTimeout}, cfg.Coordinators()...)
-	b.leader = member.NewLeader(b.remote)
+	b.leader = membership.NewLeader(b.remote)
 	b.volumes = &volumes{cfg: cfg, log: b.log, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress, clients: map[uint32]cachedClient{}}
 	b.links = b.newLinkMonitor()
-	b.member = member.New(cfg, b.ports, member.Parts{
+	b.member = membership.New(cfg, b.ports, membership.Parts{
 		Leader: b.leader, Others: b.remote, Layout: b.volumes, Volumes: b.members,
 		Status: b.coordinatorReply, Info: b.heartbeatInfo, Heard: b.handleJoinReply,
 		Fatal: b.fatal, Dial: b.opt.DialNode, HeartbeatEvery: b.opt.Intervals.Heartbeat, Reaches: b.links.Reaches,
@@ -200,7 +200,7 @@ func (b *backend) watchDisks() error {
 // their handlers when they open.
 func (b *backend) openOperations() {
 	name, _ := b.Self()
-	p := admin.Parts{
+	p := clusterops.Parts{
 		Config: b.cfg, View: b, Volumes: b.repairVolumes(), Coordinator: b.coord, Jobs: b.info.monitor.Jobs,
 		Disks: allDisks{own: b.info.disks, name: name, others: b.peers}, Layout: b.volumes, Erasers: b.eraser(),
 		Notes: b, Resume: b,
@@ -208,13 +208,13 @@ func (b *backend) openOperations() {
 	if !b.alone() {
 		p.Remote, p.Scrubs = b.remote, b
 	}
-	b.operations = admin.New(p)
+	b.operations = clusterops.New(p)
 	if b.coord != nil {
 		b.openBackups()
 	}
 }
 
-// AddStatusNotes implements admin.StatusNotes.
+// AddStatusNotes implements clusterops.StatusNotes.
 func (b *backend) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
 	if g := b.gateway.Load(); g != nil {
 		g.AddStatusNotes(ctx, st)

@@ -12,8 +12,8 @@ import (
 
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
-	"minikv/internal/node/admin"
+	"minikv/internal/meta/metaquery"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/node/collectors"
 	"minikv/internal/telemetry"
 	"minikv/proto/coordpb"
@@ -96,7 +96,7 @@ func (b *backend) status(ctx context.Context) (map[string]any, error) {
 		}, nil
 	}
 	out := map[string]any{
-		"node": cmp.Or(b.cfg.Node, admin.Alone), "roles": b.cfg.Roles, "counts": countsStatus(counts), "volumes": b.volumesStatus(ctx),
+		"node": cmp.Or(b.cfg.Node, clusterops.Alone), "roles": b.cfg.Roles, "counts": countsStatus(counts), "volumes": b.volumesStatus(ctx),
 		"under_replicated": counts.GetMissing(),
 	}
 	coordinators := map[string]any{}
@@ -166,7 +166,7 @@ func (b *backend) onlyNode() *coordpb.KnownNode {
 	if !b.alone() {
 		return nil
 	}
-	self := &coordpb.KnownNode{Node: admin.Alone, Info: b.heartbeatInfo()}
+	self := &coordpb.KnownNode{Node: clusterops.Alone, Info: b.heartbeatInfo()}
 	if !b.oneDisk() { // with one disk, the volume has no zone, so none is shown
 		self.Zone = b.cfg.Zone
 	}
@@ -211,7 +211,7 @@ func (b *backend) samples() []telemetry.Sample {
 	return out
 }
 
-func (b *backend) Self() (string, []string) { return cmp.Or(b.cfg.Node, admin.Alone), b.cfg.Roles }
+func (b *backend) Self() (string, []string) { return cmp.Or(b.cfg.Node, clusterops.Alone), b.cfg.Roles }
 
 func (b *backend) CurrentLayout(ctx context.Context) *metapb.Layout {
 	l, err := b.leader.Layout(ctx)
@@ -220,7 +220,7 @@ func (b *backend) CurrentLayout(ctx context.Context) *metapb.Layout {
 	}
 	if rows := l.GetVolumes(); b.oneDisk() && len(rows) == 1 && rows[0].Node == "" { // the volume of a store with one disk never registers
 		l = proto.CloneOf(l)
-		l.Volumes[0].Node = admin.Alone
+		l.Volumes[0].Node = clusterops.Alone
 	}
 	return l
 }
@@ -252,7 +252,7 @@ func (b *backend) volumeInfo() (out []telemetry.Sample) {
 	return out
 }
 
-var _ admin.WorkerReader = (*backend)(nil)
+var _ clusterops.WorkerReader = (*backend)(nil)
 
 // Workers returns the rows of all background workers.
 func (b *backend) Workers(ctx context.Context) ([]*metapb.WorkerRow, error) {
@@ -260,7 +260,7 @@ func (b *backend) Workers(ctx context.Context) ([]*metapb.WorkerRow, error) {
 	return a.GetWorkers().GetWorkers(), err
 }
 
-var _ admin.StatsQuerier = (*backend)(nil)
+var _ clusterops.StatsQuerier = (*backend)(nil)
 
 // QueryStats reads the statistics of the metadata. It first sends the pending reports of bad
 // replicas to the leader, so that the result includes the damage that reads on this node have

@@ -14,7 +14,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/node/backups"
 	"minikv/internal/object"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -50,7 +50,7 @@ func (b *backend) objectRestorer(g *gateway.Gateway) *backups.ObjectRestorer {
 	}
 	return &backups.ObjectRestorer{
 		Objects: g.Objects, Read: g.Origins.Read,
-		Open: func(ctx context.Context) (*repo.Repository, error) {
+		Open: func(ctx context.Context) (*backuprepo.Repository, error) {
 			if !b.cfg.Backup.On() {
 				return nil, errs.E("", errs.InvalidRequest, "this node has no repository: use a gateway with backup.to and backup.password-file")
 			}

@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/acme"
 	"minikv/internal/certs"
 	"minikv/internal/config"
+	"minikv/internal/node/acme"
 	"minikv/internal/telemetry"
 	"minikv/proto/coordpb"
 )

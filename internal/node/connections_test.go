@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/gateway/door"
-	"minikv/gateway/iam"
-	"minikv/gateway/rest"
+	"minikv/gateway/api/rest"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/server/httpserver"
 	"minikv/internal/node/process"
 	"minikv/sigv4"
 )
@@ -43,7 +43,7 @@ func TestHealthIsNotStarved(t *testing.T) {
 				client, tlsConfig = s.Client(), &tls.Config{Certificates: s.TLS.Certificates}
 			}
 			defer client.CloseIdleConnections()
-			l := door.Limit(inner, door.Limits{Total: 3, Spare: process.SpareConnections})
+			l := httpserver.Limit(inner, httpserver.Limits{Total: 3, Spare: process.SpareConnections})
 			directory := iam.NewDirectory(nil)
 			server := rest.New(rest.Config{
 				Bucket: "minikv", Directory: directory, Verifier: sigv4.NewVerifier(sigv4.Options{Keys: directory}),
@@ -51,7 +51,7 @@ func TestHealthIsNotStarved(t *testing.T) {
 			})
 			server.Open(rest.Backend{Bucket: "minikv"})
 			done := make(chan error, 1)
-			go func() { done <- server.Serve(door.Guard(l, tlsConfig, 0)) }()
+			go func() { done <- server.Serve(httpserver.Guard(l, tlsConfig, 0)) }()
 			defer func() {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 				defer cancel()

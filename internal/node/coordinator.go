@@ -6,8 +6,8 @@ import (
 
 	"minikv/coordinator"
 	"minikv/coordinator/rebalance"
+	"minikv/internal/cluster/rpc/raftnet"
 	"minikv/internal/node/process"
-	"minikv/internal/rpc/raftnet"
 )
 
 // baseCoordinatorConfig returns the coordinator settings that apply to all stores, including one

@@ -7,8 +7,8 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/coordinator/meta"
 	"minikv/internal/buildinfo"
-	"minikv/internal/node/admin"
-	"minikv/internal/rpc/raftnet"
+	"minikv/internal/cluster/rpc/raftnet"
+	"minikv/internal/node/clusterops"
 	"minikv/proto/coordpb"
 )
 
@@ -18,7 +18,7 @@ func (b *backend) coordinatorReply() *coordpb.StatusReply {
 	st := b.coord.Status()
 	version, _ := buildinfo.Get()
 	r := &coordpb.StatusReply{
-		Node: cmp.Or(b.cfg.Node, admin.Alone), Incarnation: st.ID,
+		Node: cmp.Or(b.cfg.Node, clusterops.Alone), Incarnation: st.ID,
 		State: st.State, Ready: b.coord.Leads() == nil, Formed: b.coord.Formed(), Term: st.Term,
 		Leader: st.Leader, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex,
 		SnapshotIndex: st.SnapshotIndex, StorageFull: st.StorageFull, Version: version,

@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/rpc"
 	"minikv/volume"
 )
 

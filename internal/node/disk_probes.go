@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -18,7 +18,7 @@ import (
 // the node closes.
 func (b *backend) probeAfterWrites() {
 	var probedAt uint64
-	for pace.Sleep(b.ctx, b.diskCheckPause()) == nil {
+	for throttle.Sleep(b.ctx, b.diskCheckPause()) == nil {
 		if applied := b.coord.Status().AppliedIndex; applied != probedAt {
 			probedAt = applied
 			b.diskSet.ProbeSoon()
@@ -29,7 +29,8 @@ func (b *backend) probeAfterWrites() {
 // diskProbeWait is how long a status waits for the probes. Spinning up can take longer.
 const diskProbeWait = 2 * time.Second
 
-// ProbeDisks implements admin.DiskProber. The nodes of a cluster probe their disks all the time.
+// ProbeDisks implements clusterops.DiskProber. The nodes of a cluster probe their disks all the
+// time.
 func (b *backend) ProbeDisks(ctx context.Context) (unanswered []string) {
 	if !b.alone() {
 		return nil

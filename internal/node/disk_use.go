@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 )
@@ -30,14 +30,14 @@ const (
 type diskUseMeter struct {
 	mu      sync.Mutex    // guards the fields below
 	running chan struct{} // closed when the running measurement ends; nil if none runs
-	last    admin.NodeDiskUse
+	last    clusterops.NodeDiskUse
 	err     error
 	at      time.Time // when last was measured
 	took    time.Duration
 }
 
 // read returns a new measurement, or a recent one if measuring is slow.
-func (m *diskUseMeter) read(ctx context.Context, measure func() (admin.NodeDiskUse, error)) (admin.NodeDiskUse, error) {
+func (m *diskUseMeter) read(ctx context.Context, measure func() (clusterops.NodeDiskUse, error)) (clusterops.NodeDiskUse, error) {
 	if done := m.begin(measure); done != nil {
 		select {
 		case <-done:
@@ -48,13 +48,13 @@ func (m *diskUseMeter) read(ctx context.Context, measure func() (admin.NodeDiskU
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Since(m.at) > diskUseAgeMax {
-		return admin.NodeDiskUse{}, errs.E(diskUseCall, errs.Timeout, "the files are still being measured")
+		return clusterops.NodeDiskUse{}, errs.E(diskUseCall, errs.Timeout, "the files are still being measured")
 	}
 	return m.last, m.err
 }
 
 // begin starts a measurement if one is due, and returns m.running.
-func (m *diskUseMeter) begin(measure func() (admin.NodeDiskUse, error)) <-chan struct{} {
+func (m *diskUseMeter) begin(measure func() (clusterops.NodeDiskUse, error)) <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	resting := m.took > diskUseWait && time.Since(m.at) < min(diskUsePauses*m.took, diskUseAgeMax/2)
@@ -76,7 +76,7 @@ func (m *diskUseMeter) begin(measure func() (admin.NodeDiskUse, error)) <-chan s
 }
 
 // measureDiskUse sums up the files in this node's data directories, except on failed disks.
-func (b *backend) measureDiskUse() (use admin.NodeDiskUse, err error) {
+func (b *backend) measureDiskUse() (use clusterops.NodeDiskUse, err error) {
 	isVolume := map[string]bool{}
 	for _, v := range b.own() {
 		if v.failed() {
@@ -113,10 +113,10 @@ func (b *backend) measureDiskUse() (use admin.NodeDiskUse, err error) {
 	return use, nil
 }
 
-var _ admin.DiskUseReporter = (*backend)(nil)
+var _ clusterops.DiskUseReporter = (*backend)(nil)
 
-// DiskUseOf implements admin.DiskUseReporter.
-func (b *backend) DiskUseOf(ctx context.Context, node, address string) (use admin.NodeDiskUse, err error) {
+// DiskUseOf implements clusterops.DiskUseReporter.
+func (b *backend) DiskUseOf(ctx context.Context, node, address string) (use clusterops.NodeDiskUse, err error) {
 	if self, _ := b.Self(); b.alone() || node == self {
 		return b.diskUse.read(ctx, b.measureDiskUse)
 	}

@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/node/datadir"
-	"minikv/internal/pace"
+	"minikv/internal/node/disks"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -127,7 +127,7 @@ func (b *backend) diskCheckPause() time.Duration {
 	if adding || len(b.own()) != len(all) {
 		return b.opt.Intervals.Disks
 	}
-	return pace.Align(4 * b.opt.Intervals.Disks)
+	return throttle.Align(4 * b.opt.Intervals.Disks)
 }
 
 func (b *backend) dropFailedVolumes() {
@@ -143,7 +143,7 @@ func (b *backend) dropFailedVolumes() {
 // settleDisks applies the cluster layout to the disk set until the node closes. It updates the
 // number and the preferred disks of the metadata copies, and finishes adding new disks.
 func (b *backend) settleDisks() {
-	for pace.Sleep(b.ctx, b.diskCheckPause()) == nil {
+	for throttle.Sleep(b.ctx, b.diskCheckPause()) == nil {
 		l := b.Known()
 		if b.coord != nil && l != nil {
 			b.diskSet.SetCopiesWanted(b.copiesWanted(l))
@@ -157,7 +157,7 @@ func (b *backend) settleDisks() {
 			if e.Added && rowWithID(l, e.Volume) != nil {
 				if err := b.settleAdded(b.Known(), e); err != nil && b.ctx.Err() == nil {
 					b.log.Warn("cannot finish adding a disk", zap.String("disk", e.Path), zap.Error(err))
-					_ = pace.Sleep(b.ctx, b.cfg.Disks.Timeout) // the outer loop handles cancellation
+					_ = throttle.Sleep(b.ctx, b.cfg.Disks.Timeout) // the outer loop handles cancellation
 				}
 			}
 		}
@@ -255,7 +255,7 @@ func replicasAfterRestore(stored *metapb.Layout, own []*localVolume, configured 
 // raiseReplication raises the replication factor once enough volumes have registered, unless an
 // operator changes it first.
 func (b *backend) raiseReplication(from, to uint32) {
-	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
+	for throttle.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
 		if l := b.coord.LastLayout(); l != nil && l.Pools[0].Replication != from {
 			return
 		}

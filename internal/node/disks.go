@@ -11,13 +11,13 @@ import (
 	"sync"
 
 	"minikv/coordinator"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
-	"minikv/internal/monitor"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
+	"minikv/internal/node/tempdir"
 	"minikv/internal/ops"
-	"minikv/internal/scratch"
 	"minikv/internal/telemetry"
+	"minikv/internal/telemetry/monitor"
 	"minikv/proto/coordpb"
 )
 
@@ -41,7 +41,7 @@ func (n *Node) openDataDirectories() (err error) {
 		n.log.Sugar().Infof("cannot remove partial copies of the metadata: %v", err)
 	}
 	if n.opt.FS == nil { // a container may have its TMPDIR here
-		scratch.Sweep(n.dir.Path)
+		tempdir.Sweep(n.dir.Path)
 	}
 	for _, st := range n.dir.Unused {
 		n.log.Sugar().Warnf("%s is not used: %v. The store has one disk; minikv disk add gives it more", st.Path, st.Cause)
@@ -224,7 +224,7 @@ func (o *ownDisks) serveChange(_ context.Context, request []byte) ([]byte, error
 	return []byte("{}"), o.change(c)
 }
 
-// allDisks implements admin.Disks.
+// allDisks implements clusterops.Disks.
 type allDisks struct {
 	own    *ownDisks
 	name   string // the name of this node

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"minikv/coordinator"
-	"minikv/internal/disks"
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
+	"minikv/internal/node/disks"
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/rpc"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
@@ -28,7 +28,7 @@ import (
 const eraseCall = "undo/erase"
 
 // eraser runs the steps of an erasure (see ops.UndoErase) on this node, or sends them to another
-// node. It implements admin.Erasers.
+// node. It implements clusterops.Erasers.
 type eraser struct {
 	info    *nodeInfo
 	fs      vfs.FS                   // used if the process has one disk
@@ -55,7 +55,7 @@ func (e eraser) RootID() string {
 	return ""
 }
 
-func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCall) (result admin.Erased, err error) {
+func (e eraser) EraseAt(ctx context.Context, address string, call clusterops.EraseCall) (result clusterops.Erased, err error) {
 	if address == "" {
 		return e.erase(ctx, call)
 	}
@@ -73,7 +73,7 @@ func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCal
 
 // serveErase serves eraseCall.
 func (e eraser) serveErase(ctx context.Context, request []byte) ([]byte, error) {
-	var call admin.EraseCall
+	var call clusterops.EraseCall
 	if err := json.Unmarshal(request, &call); err != nil {
 		return nil, errs.E(eraseCall, errs.Invalid, "cannot parse the request: %v", err)
 	}
@@ -84,14 +84,14 @@ func (e eraser) serveErase(ctx context.Context, request []byte) ([]byte, error) 
 	return json.Marshal(result)
 }
 
-func (e eraser) erase(ctx context.Context, call admin.EraseCall) (result admin.Erased, err error) {
+func (e eraser) erase(ctx context.Context, call clusterops.EraseCall) (result clusterops.Erased, err error) {
 	switch call.Step {
-	case admin.EraseProbe:
-	case admin.EraseCatchUp:
+	case clusterops.EraseProbe:
+	case clusterops.EraseCatchUp:
 		if e.coord != nil {
 			err = e.coord.AwaitApplied(ctx, call.Index)
 		}
-	case admin.EraseMetadata:
+	case clusterops.EraseMetadata:
 		if e.coord == nil {
 			break
 		}
@@ -101,7 +101,7 @@ func (e eraser) erase(ctx context.Context, call admin.EraseCall) (result admin.E
 		if err == nil {
 			result.Coordinator, result.Left = e.coord.ID(), e.unerasedPaths()
 		}
-	case admin.EraseVolumes:
+	case clusterops.EraseVolumes:
 		if result, err = e.eraseVolumes(ctx); err == nil {
 			result.Left = append(result.Left, e.unerasedPaths()...)
 		}
@@ -114,7 +114,7 @@ func (e eraser) erase(ctx context.Context, call admin.EraseCall) (result admin.E
 	return result, err
 }
 
-func (e eraser) eraseVolumes(ctx context.Context) (result admin.Erased, err error) {
+func (e eraser) eraseVolumes(ctx context.Context) (result clusterops.Erased, err error) {
 	l, err := e.leader.Layout(ctx)
 	if err != nil {
 		return result, err
@@ -180,7 +180,7 @@ func (e eraser) dropForgotten(ctx context.Context, v *localVolume) (undecided []
 	if err != nil || len(earlier) == 0 {
 		return nil, err
 	}
-	if err := pace.Sleep(ctx, runningWritesWait); err != nil {
+	if err := throttle.Sleep(ctx, runningWritesWait); err != nil {
 		return nil, err
 	}
 	err = v.DropForgotten(ctx, runResolver{e.leader}, func(id object.BlobID) {

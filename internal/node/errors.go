@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 )
 

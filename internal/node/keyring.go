@@ -10,9 +10,9 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/internal/certs"
+	"minikv/internal/client/httpclient"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/httpclient"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
 )

@@ -10,7 +10,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/proto/coordpb"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/cluster/leadership"
+	"minikv/internal/cluster/linkprobe"
 	"minikv/internal/config"
-	"minikv/internal/leadership"
-	"minikv/internal/links"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
 	"minikv/proto/coordpb"
 )
 
@@ -18,8 +18,8 @@ const pingCall = "ping"
 func servePing(context.Context, []byte) ([]byte, error) { return nil, nil }
 
 // newLinkMonitor returns the monitor of a cluster node's links.
-func (b *backend) newLinkMonitor() *links.Monitor {
-	return links.New(links.Config{
+func (b *backend) newLinkMonitor() *linkprobe.Monitor {
+	return linkprobe.New(linkprobe.Config{
 		Node: b.cfg.Node, Address: b.ports.RPCAddress, Election: b.cfg.ElectionTimeout,
 		Gateway: b.cfg.Has(config.RoleGateway), Witness: slices.Equal(b.cfg.Roles, []string{config.RoleCoordinator}),
 		Coordinators: b.remote.Addresses, Probe: b.remote.Probe, Volumes: b.volumeNodes, Ping: b.ping, Sample: b.linkSample,
@@ -42,7 +42,7 @@ func (b *backend) ping(ctx context.Context, address, node string) error {
 	return err
 }
 
-func (b *backend) linkSample() (s links.Sample) {
+func (b *backend) linkSample() (s linkprobe.Sample) {
 	if b.coord != nil {
 		s = b.coord.LinkSample()
 	}
@@ -65,12 +65,12 @@ func (b *backend) measuredCluster(leader string, voters []string) leadership.Clu
 	return b.links.Picture().Cluster(leader, voters)
 }
 
-var _ admin.Surveyor = (*backend)(nil)
+var _ clusterops.Surveyor = (*backend)(nil)
 
-// Survey implements admin.Surveyor.
-func (b *backend) Survey(ctx context.Context) *links.Picture {
+// Survey implements clusterops.Surveyor.
+func (b *backend) Survey(ctx context.Context) *linkprobe.Picture {
 	if b.alone() {
-		return new(links.Picture)
+		return new(linkprobe.Picture)
 	}
 	return b.links.Survey(ctx)
 }

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/door"
+	"minikv/gateway/server/httpserver"
 	"minikv/internal/certs"
 	"minikv/internal/config"
 	"minikv/internal/node/process"
@@ -37,15 +37,15 @@ func (n *Node) listen() error {
 		if err != nil {
 			return config.PortError(l.key, err)
 		}
-		limits := door.Limits{Total: l.max, PerAddress: n.cfg.ConnectionsPerAddress, Exempt: n.cfg.ConnectionsExempt,
+		limits := httpserver.Limits{Total: l.max, PerAddress: n.cfg.ConnectionsPerAddress, Exempt: n.cfg.ConnectionsExempt,
 			Log: n.log.With(zap.String("port", l.key)), Refused: &n.refused}
 		if l.key == "rest" {
 			limits.Spare = process.SpareConnections
 		}
-		ln := door.Limit(inner, limits)
+		ln := httpserver.Limit(inner, limits)
 		*l.into = ln
 		if n.cfg.ACME.On() {
-			*l.into = door.AllowLocalPlaintext(ln)
+			*l.into = httpserver.AllowLocalPlaintext(ln)
 		}
 		n.onClose("listener "+l.key, func() error {
 			if err := ln.Close(); !errors.Is(err, net.ErrClosed) {

@@ -11,7 +11,7 @@ import (
 
 // A cluster that has lost its coordinators looks like one at its first start, and its volumes are
 // empty if all objects were inline. Each node therefore remembers that it was a member, and such a
-// node keeps a new store from being founded (E5 in package member).
+// node keeps a new store from being founded (E5 in package membership).
 
 // recallMembership sets b.wasMember from the data directory. It must be called after the volumes
 // are opened and before the coordinator is. hadVolume says whether the volume of a node with one

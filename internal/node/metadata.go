@@ -14,16 +14,16 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator"
-	"minikv/internal/disks"
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
-	"minikv/internal/layout"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/rpc"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/storage/layout"
+	"minikv/internal/throttle"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -140,7 +140,7 @@ func (b *backend) backupOfLeader(ctx context.Context, w io.Writer) error {
 	electionMax := b.cfg.ElectionTimeout.Scale(10 * time.Second)
 	for began := time.Now(); ; {
 		_, err := b.remote.Operate(ctx, ops.Backup.Spec, []byte("{}"), writerSink{w})
-		if !errs.Is(err, errs.NotProposed) || time.Since(began) > electionMax || pace.Sleep(ctx, retryDelay) != nil {
+		if !errs.Is(err, errs.NotProposed) || time.Since(began) > electionMax || throttle.Sleep(ctx, retryDelay) != nil {
 			return err
 		}
 	}
@@ -181,15 +181,15 @@ func (b *backend) serveScrub(ctx context.Context, request []byte) ([]byte, error
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, errs.E(scrubCall, errs.Invalid, "cannot parse the request: %v", err)
 	}
-	found, err := admin.ScrubMetadata(ctx, b.coord, &q)
+	found, err := clusterops.ScrubMetadata(ctx, b.coord, &q)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(found)
 }
 
-// ScrubAt implements admin.Scrubs.
-func (b *backend) ScrubAt(ctx context.Context, address string, q *ops.VerifyRequest) (found []admin.DamagedFile, err error) {
+// ScrubAt implements clusterops.Scrubs.
+func (b *backend) ScrubAt(ctx context.Context, address string, q *ops.VerifyRequest) (found []clusterops.DamagedFile, err error) {
 	request, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

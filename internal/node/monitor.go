@@ -7,15 +7,15 @@ import (
 
 	"minikv/coordinator"
 	"minikv/internal/config"
-	"minikv/internal/monitor"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/ops"
+	"minikv/internal/telemetry/monitor"
 )
 
 // openMonitor creates the node's monitor, and loads its metrics history and job records from the
 // data directory.
 func (n *Node) openMonitor() {
-	name := cmp.Or(n.cfg.Node, admin.Alone)
+	name := cmp.Or(n.cfg.Node, clusterops.Alone)
 	fs, history, jobs := n.dir.Records()
 	n.monitor = &monitor.Monitor{
 		Node: name, Log: n.logLines, Requests: monitor.NewRequests(name),

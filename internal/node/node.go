@@ -27,19 +27,19 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/gateway"
-	"minikv/gateway/audit"
-	"minikv/gateway/iam"
-	"minikv/gateway/rates"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/ratelimit"
+	"minikv/gateway/server/audit"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/monitor"
 	"minikv/internal/node/datadir"
 	"minikv/internal/node/process"
 	"minikv/internal/node/setup"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
 	"minikv/internal/telemetry"
-	"minikv/internal/tracing/otlp"
+	"minikv/internal/telemetry/monitor"
+	"minikv/internal/telemetry/tracing/otlp"
+	"minikv/internal/throttle"
 )
 
 // Node is a running minikv node. Open creates it, and Close stops it.
@@ -49,7 +49,7 @@ type Node struct {
 	log            *zap.Logger
 	audit          *audit.Log     // nil if no audit log is configured
 	spans          *otlp.Exporter // nil if tracing is off
-	rates          *rates.Limits
+	rates          *ratelimit.Limits
 	level          zap.AtomicLevel
 	dir            *datadir.Dir
 	disks          *ownDisks
@@ -100,7 +100,7 @@ func Open(ctx context.Context, opt Options) (*Node, error) {
 	if err := n.openLog(); err != nil {
 		return nil, err
 	}
-	ctx = pace.WithRetryNotice(ctx, nil) // a server reports its failures in its log and status
+	ctx = throttle.WithRetryNotice(ctx, nil) // a server reports its failures in its log and status
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()
 	defer n.boundShutdown(stopping)()
@@ -231,7 +231,7 @@ func (n *Node) prepare() (err error) {
 		return err
 	}
 	n.openMonitor()
-	n.rates = rates.New(ratesOf(n.cfg)...)
+	n.rates = ratelimit.New(ratesOf(n.cfg)...)
 	if err := n.openAudit(); err != nil {
 		return err
 	}

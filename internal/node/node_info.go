@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"minikv/coordinator/repair"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/keyring"
 	"minikv/internal/buildinfo"
+	"minikv/internal/cluster/rpc/secure"
 	"minikv/internal/config"
-	"minikv/internal/monitor"
-	"minikv/internal/rpc/secure"
+	"minikv/internal/telemetry/monitor"
 	"minikv/proto/coordpb"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/internal/cluster/rpc/secure"
 	"minikv/internal/config"
-	"minikv/internal/rpc/secure"
 )
 
 // A setting's fingerprint changes exactly when its value or the cluster secret changes.

@@ -24,7 +24,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/sigv4"
 )
 

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/monitor"
-	"minikv/internal/pace"
-	"minikv/internal/rpc"
+	"minikv/internal/telemetry/monitor"
+	"minikv/internal/throttle"
 	"minikv/proto/coordpb"
 )
 
@@ -203,7 +203,7 @@ func (p *peers) maintain(ctx context.Context) {
 				}
 			}
 		}
-		if pace.Sleep(ctx, relayRetry) != nil {
+		if throttle.Sleep(ctx, relayRetry) != nil {
 			return
 		}
 		if time.Since(last) >= peersEvery && p.b.Known() != nil {
@@ -219,7 +219,7 @@ func (p *peers) poll(ctx context.Context, address string) {
 		if s, err := p.b.remote.StatusOf(ctx, address); err == nil && s.Relays {
 			_ = p.b.pool.ServeRelayed(ctx, address, p.b.info.monitor.Answer) // during a failure, callers report this node as missing
 		}
-		if pace.Sleep(ctx, relayRetry) != nil {
+		if throttle.Sleep(ctx, relayRetry) != nil {
 			return
 		}
 	}

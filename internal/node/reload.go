@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"minikv/gateway/iam"
-	"minikv/gateway/rates"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/ratelimit"
 	"minikv/internal/config"
 )
 
@@ -28,10 +28,10 @@ func (n *Node) reloadLoop(ctx context.Context, self *nodeInfo) {
 	}
 }
 
-func ratesOf(c *config.Config) []rates.Rate {
-	all := make([]rates.Rate, len(c.Rates))
+func ratesOf(c *config.Config) []ratelimit.Rate {
+	all := make([]ratelimit.Rate, len(c.Rates))
 	for i, r := range c.Rates {
-		all[i] = rates.Rate(r)
+		all[i] = ratelimit.Rate(r)
 	}
 	return all
 }

@@ -7,9 +7,9 @@ import (
 	"math"
 
 	"minikv/coordinator/repair"
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/rpc"
 	"minikv/proto/metapb"
 	"minikv/volume"
 )

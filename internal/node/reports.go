@@ -8,15 +8,15 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator"
-	"minikv/coordinator/member"
-	"minikv/internal/metaclient"
+	"minikv/coordinator/membership"
+	"minikv/internal/cluster/metaclient"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/proto/coordpb"
 )
 
 var (
-	_ metaclient.Reporter = (*member.Leader)(nil)
+	_ metaclient.Reporter = (*membership.Leader)(nil)
 	_ metaclient.Reporter = (*coordinator.Coordinator)(nil)
 )
 
@@ -50,7 +50,7 @@ type volumeReporter struct {
 }
 
 func (o *volumeReporter) run(ctx context.Context, every time.Duration) {
-	t := pace.NewTicker(every)
+	t := throttle.NewTicker(every)
 	defer t.Stop()
 	for {
 		if number := o.v.number.Load(); number != 0 && !o.v.failed() {

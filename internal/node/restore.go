@@ -11,7 +11,7 @@ import (
 	"minikv/internal/node/backups"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 )
 
 // Restored is the result of Restore.
@@ -58,7 +58,7 @@ func Restore(ctx context.Context, opt Options, backup string, progress ops.Progr
 	return result, errors.Join(err, n.close())
 }
 
-func openRepository(ctx context.Context, cfg *config.Config, opt Options) (*repo.Repository, error) {
+func openRepository(ctx context.Context, cfg *config.Config, opt Options) (*backuprepo.Repository, error) {
 	o := backups.Options{Access: cfg.Backup.Access()}
 	o.Access.FS, o.Access.Dial = opt.FS, opt.DialOutside
 	if opt.AdjustBackups != nil {

@@ -8,7 +8,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/node/backups"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 )
 

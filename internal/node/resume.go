@@ -6,7 +6,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// CheckResume implements admin.ResumeCheck. Only a single process has access to MinIO's folder.
+// CheckResume implements clusterops.ResumeCheck. Only a single process has access to MinIO's
+// folder.
 func (b *backend) CheckResume(ctx context.Context) error {
 	if g := b.gateway.Load(); g != nil {
 		return g.Origins.CheckResume(ctx)

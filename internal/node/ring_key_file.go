@@ -16,7 +16,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/node/datadir"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // These are the pauses between two attempts to encrypt ring.key. After a success, a disk that
@@ -33,7 +33,7 @@ func (n *Node) protectRingKey(ctx context.Context, g *gateway.Gateway) {
 	}
 	pause := n.tryToEncryptRingKey(ctx, g)
 	n.background("the encryption of ring.key", func(ctx context.Context) {
-		for pace.Sleep(ctx, pace.Align(pause)) == nil {
+		for throttle.Sleep(ctx, throttle.Align(pause)) == nil {
 			pause = n.tryToEncryptRingKey(ctx, g)
 		}
 	})

@@ -11,7 +11,7 @@ import (
 
 	"minikv/internal/config"
 	"minikv/internal/node/process"
-	"minikv/internal/tracing/otlp"
+	"minikv/internal/telemetry/tracing/otlp"
 )
 
 // releasePagesDelay is how long Run waits after the start before it releases the memory pages that

@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/internal/certs"
+	"minikv/internal/cluster/rpc/secure"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/rpc/secure"
 )
 
 // setUpSecurity configures the authentication and encryption between nodes.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // startTask runs f in a new goroutine. Calling end cancels f's context and waits for f to return.
@@ -39,7 +39,7 @@ func (n *Node) reportStartup(ctx context.Context) {
 		return
 	}
 	n.manager.Status("opening the store")
-	for reported := ""; pace.Sleep(ctx, waitingEvery) == nil; {
+	for reported := ""; throttle.Sleep(ctx, waitingEvery) == nil; {
 		if reasons := strings.Join(n.waiting(), "; "); reasons != "" && reasons != reported {
 			n.manager.Ready("waiting for the cluster: " + reasons)
 			reported = reasons

@@ -5,7 +5,7 @@ import (
 
 	"minikv/gateway"
 	"minikv/internal/config"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/node/setup"
 )
 
@@ -27,7 +27,7 @@ func (n *Node) readSetup() (err error) {
 // provision returns the worker that applies the plan.
 func (n *Node) provision(g *gateway.Gateway) gateway.Provisioner {
 	return setup.New(n.plan, setup.Store{
-		Gateway: cmp.Or(n.cfg.Node, admin.Alone), Metadata: g.Origins, Objects: g.Objects, Identities: g.Identities, Settings: g,
+		Gateway: cmp.Or(n.cfg.Node, clusterops.Alone), Metadata: g.Origins, Objects: g.Objects, Identities: g.Identities, Settings: g,
 		Root: n.accounts.Root(), Region: n.cfg.Region, Log: n.log, Did: g.AuditOwnAction,
 		StoredName: g.StoredBucketName, KeepImportedPrivate: n.opt.MinIO != nil,
 	})

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -34,7 +34,7 @@ func (n *Node) boundShutdown(stopping context.Context) (done func()) {
 		case <-stopping.Done():
 		case <-running.Done():
 		}
-		if pace.Sleep(running, n.shutdownMax()) == nil {
+		if throttle.Sleep(running, n.shutdownMax()) == nil {
 			n.abortShutdown()
 		}
 	})

@@ -7,11 +7,11 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator"
-	"minikv/coordinator/member"
+	"minikv/coordinator/membership"
+	"minikv/internal/cluster/metaclient"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/metaclient"
-	"minikv/internal/node/admin"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/object"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
@@ -43,12 +43,12 @@ func (b *backend) oneDisk() bool { return b.alone() && b.diskSet == nil }
 // openAlone opens the volumes and the coordinator of a single process, and waits until the
 // coordinator is ready. If it fails, the caller must close the backend.
 func (b *backend) openAlone(ctx context.Context) (err error) {
-	sole := new(struct{ member.Coordinator })
-	b.ports, b.leader = &member.Ports{RPCAddress: aloneAddress}, member.NewLeader(sole)
+	sole := new(struct{ membership.Coordinator })
+	b.ports, b.leader = &membership.Ports{RPCAddress: aloneAddress}, membership.NewLeader(sole)
 	b.volumes = &volumes{cfg: b.cfg, log: b.log, leader: b.leader, address: aloneAddress, clients: map[uint32]cachedClient{}}
 	named := *b.cfg
-	named.Node = admin.Alone
-	b.member = member.New(&named, b.ports, member.Parts{
+	named.Node = clusterops.Alone
+	b.member = membership.New(&named, b.ports, membership.Parts{
 		Leader: b.leader, Layout: b.volumes, Volumes: b.members, Info: b.heartbeatInfo, Heard: b.handleJoinReply, Fatal: b.fatal,
 		HeartbeatEvery: b.opt.Intervals.Heartbeat,
 	}, &b.awaiting, b.log)
@@ -168,7 +168,7 @@ func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
 				"For a cluster node, set --node", v.dir, report.Blobs)
 		}
 		cc.Volumes = append(cc.Volumes, &metapb.VolumeRow{
-			Number: uint32(i + 1), Id: report.Incarnation, Node: admin.Alone, Zone: b.cfg.Zone, Address: aloneAddress, Capacity: report.DiskTotal,
+			Number: uint32(i + 1), Id: report.Incarnation, Node: clusterops.Alone, Zone: b.cfg.Zone, Address: aloneAddress, Capacity: report.DiskTotal,
 			Format: report.Format,
 		})
 	}

@@ -9,8 +9,8 @@ import (
 
 	"minikv/gateway/objects"
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/proto/coordpb"
 	"minikv/volume/store"
 )
@@ -58,7 +58,7 @@ func (s gatewaySpace) Lacking(ctx context.Context, size int64) int64 {
 		outlook = s.b.coord.OutlookIfLow()
 	}
 	for outlook != nil && outlook.LargestObject != nil && size > *outlook.LargestObject {
-		if time.Now().After(deadline) || pace.Sleep(ctx, poll) != nil {
+		if time.Now().After(deadline) || throttle.Sleep(ctx, poll) != nil {
 			return size - *outlook.LargestObject
 		}
 		outlook = s.b.outlook()

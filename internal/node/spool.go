@@ -9,8 +9,8 @@ import (
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -23,7 +23,7 @@ type spoolDir struct {
 	b    *backend
 	path string // the data directory, for a node with one disk
 
-	naming pace.Mutex // guards spoolName
+	naming throttle.Mutex // guards spoolName
 }
 
 // spoolDisk is a data directory that may take spool files.

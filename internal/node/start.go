@@ -9,8 +9,8 @@ import (
 	"minikv/gateway"
 	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
-	"minikv/internal/miniofolder"
-	"minikv/internal/node/admin"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/node/clusterops"
 	"minikv/internal/object"
 	"minikv/internal/telemetry"
 )
@@ -84,7 +84,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
 		},
 		Compression: compression, CodedBytesMin: int(c.Disks.CodeMinSize),
-		Node: cmp.Or(c.Node, admin.Alone), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
+		Node: cmp.Or(c.Node, clusterops.Alone), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
 		Dial: n.opt.DialOutside, Now: n.opt.Now, WorkerInterval: n.opt.Intervals.Workers,
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,

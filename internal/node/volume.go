@@ -7,12 +7,12 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/coordinator/member"
+	"minikv/coordinator/membership"
 	"minikv/coordinator/upkeep"
 	"minikv/gateway/objects"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
 	"minikv/internal/node/process"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
@@ -83,7 +83,7 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*localVolu
 
 // start starts the garbage collector of a volume that has its number, and triggers an immediate
 // report to the leader.
-func (v *localVolume) start(leader *member.Leader) {
+func (v *localVolume) start(leader *membership.Leader) {
 	v.Start(runResolver{leader})
 	select {
 	case v.started <- struct{}{}:

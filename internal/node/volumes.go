@@ -11,15 +11,15 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/coordinator/member"
+	"minikv/coordinator/membership"
 	"minikv/coordinator/rebalance"
 	"minikv/gateway/objects"
+	"minikv/internal/cluster/metaclient"
+	"minikv/internal/cluster/rpc"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
-	"minikv/internal/metaclient"
 	"minikv/internal/object"
-	"minikv/internal/rpc"
+	"minikv/internal/storage/layout"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 	"minikv/proto/volumepb"
@@ -31,7 +31,7 @@ import (
 type volumes struct {
 	cfg     *config.Config
 	log     *zap.Logger
-	leader  *member.Leader
+	leader  *membership.Leader
 	pool    *rpc.Pool                      // nil for a single process
 	address string                         // this node's RPC address
 	local   atomic.Pointer[[]*localVolume] // the open volumes of this node
@@ -52,7 +52,7 @@ type cachedClient struct {
 }
 
 var (
-	_ member.Layout     = (*volumes)(nil)
+	_ membership.Layout = (*volumes)(nil)
 	_ rebalance.Volumes = (*volumes)(nil)
 	_ objects.Volumes   = (*volumes)(nil)
 	_ objects.Volume    = (*rpc.VolumeClient)(nil)
@@ -122,8 +122,8 @@ func (v *volumes) localByNumber(number uint32) *localVolume {
 	return nil
 }
 
-// members returns this node's open volumes in the form that package member needs.
-func (v *volumes) members() (all []member.Volume) {
+// members returns this node's open volumes in the form that package membership needs.
+func (v *volumes) members() (all []membership.Volume) {
 	for _, own := range v.own() {
 		all = append(all, memberVolume{v, own})
 	}
@@ -276,13 +276,13 @@ func isOwnAddress(host string) bool {
 	return false
 }
 
-// memberVolume adapts a volume of this node to member.Volume.
+// memberVolume adapts a volume of this node to membership.Volume.
 type memberVolume struct {
 	*volumes
 	part *localVolume
 }
 
-var _ member.Volume = memberVolume{}
+var _ membership.Volume = memberVolume{}
 
 func (v memberVolume) ID() object.BlobID { return v.part.ID() }
 
@@ -324,7 +324,7 @@ func (v memberVolume) TakePart(number uint32) {
 	v.part.start(v.leader)
 }
 
-func (v memberVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
+func (v memberVolume) Evict(ctx context.Context, p membership.Placement) (int, error) {
 	p.Check = func(ctx context.Context, number uint32, c object.Check) (object.Checked, error) {
 		row := layout.Volume(v.Known(), number)
 		if row == nil {

@@ -2,7 +2,7 @@ package ops
 
 import "time"
 
-// Backup streams a backup of the metadata, in the format of package coordinator/backup.
+// Backup streams a backup of the metadata, in the format of package coordinator/backupfile.
 var Backup = newOp[None, None](Spec{
 	Name: "backup", Kind: Bytes, Timeout: 24 * time.Hour,
 	Description: "Streams a backup of the metadata, which `minikv restore` reads.",

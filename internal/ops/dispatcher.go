@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Coordinator is the part of a node's coordinator that the Dispatcher needs to check leadership.
@@ -56,7 +56,7 @@ func (d *Dispatcher) Operate(ctx context.Context, op Spec, request []byte, sink 
 		if !errs.Is(err, errs.NotProposed) || op.placeOf(request) != Leader || time.Since(began) > leaderWait {
 			return answer, err
 		}
-		if pace.Sleep(ctx, leaderRetryInterval) != nil {
+		if throttle.Sleep(ctx, leaderRetryInterval) != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // Size limits of requests, responses and events, in bytes (A2).
@@ -187,7 +187,7 @@ func decode(op string, request []byte, q any) error {
 	if len(request) > RequestMax {
 		return errs.E(op, errs.LimitExceeded, "a request of %d bytes; at most %d are allowed", len(request), RequestMax)
 	}
-	request = saved.Text(request)
+	request = textenc.Text(request)
 	if len(bytes.TrimSpace(request)) > 0 {
 		d := json.NewDecoder(bytes.NewReader(request))
 		d.DisallowUnknownFields()

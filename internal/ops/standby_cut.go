@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"minikv/internal/errs"
-	"minikv/internal/pairing"
+	"minikv/internal/meta/pairing"
 )
 
 // ReplicatePromoteConsistent promotes standbys with a cut.

@@ -23,8 +23,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"minikv/internal/buildinfo"
-	"minikv/internal/pace"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
+	"minikv/internal/throttle"
 )
 
 // NewLogger returns a logger that writes to w in the format "console" or "json". level may change
@@ -92,7 +92,7 @@ type Sample struct {
 // Samples may wait only briefly, because other scrapes wait for it.
 type Gauges struct {
 	Samples func() []Sample
-	mu      pace.Mutex
+	mu      throttle.Mutex
 }
 
 // Describe sends nothing. That makes the collector unchecked, so that Samples may return different

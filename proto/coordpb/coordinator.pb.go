@@ -246,7 +246,7 @@ func (*AnswerReply) Descriptor() ([]byte, []int) {
 type ProposeSomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Commands      []*metapb.Command      `protobuf:"bytes,1,rep,name=commands,proto3" json:"commands,omitempty"`
-	Traces        []byte                 `protobuf:"bytes,110,opt,name=traces,proto3" json:"traces,omitempty"` // the spans of sampled commands; see internal/rpc/trace.go
+	Traces        []byte                 `protobuf:"bytes,110,opt,name=traces,proto3" json:"traces,omitempty"` // the spans of sampled commands; see internal/cluster/rpc/trace.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,7 +344,7 @@ func (x *ProposeSomeReply) GetResults() []*metapb.Result {
 type ReadSomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Queries       []*metapb.Query        `protobuf:"bytes,1,rep,name=queries,proto3" json:"queries,omitempty"`
-	Traces        []byte                 `protobuf:"bytes,110,opt,name=traces,proto3" json:"traces,omitempty"` // the spans of sampled queries; see internal/rpc/trace.go
+	Traces        []byte                 `protobuf:"bytes,110,opt,name=traces,proto3" json:"traces,omitempty"` // the spans of sampled queries; see internal/cluster/rpc/trace.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

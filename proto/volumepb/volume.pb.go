@@ -1,6 +1,6 @@
 // This file defines the RPC service of a volume. Blob data is not encoded as protobuf, so that it
-// is copied at most once. On the wire, a Frame is the fixed header that internal/rpc/frame.go
-// describes, followed by the data.
+// is copied at most once. On the wire, a Frame is the fixed header that
+// internal/cluster/rpc/frame.go describes, followed by the data.
 //
 // Two gRPC headers select the volume that a call is for: mkv-volume has its number, and
 // mkv-incarnation has its ID as 32 hexadecimal digits. Either may be missing.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/vfs"

@@ -40,7 +40,7 @@ package record
 import (
 	"encoding/binary"
 
-	"minikv/internal/crc32c"
+	"minikv/internal/digest/crc32c"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 )

@@ -10,7 +10,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 )

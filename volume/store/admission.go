@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 )
 
 // Surroundings tells a volume what the rest of its store knows about space.
@@ -38,7 +38,7 @@ type admission struct {
 	retriedAt atomic.Pointer[time.Time]
 
 	// turn is held by the first waiting prepare, and guards the following fields.
-	turn      pace.Mutex
+	turn      throttle.Mutex
 	returned  int64     // counters.returned when it was last seen
 	lacked    bool      // the last prepare that was tried had no room
 	freedAt   time.Time // when space was last freed, or the shortage began
@@ -78,7 +78,7 @@ func (st *Store) awaitRoom(ctx context.Context, n int64) error {
 		}
 		a.retriedAt.Store(new(time.Now()))
 		st.janitor.wakeUp()
-		if err := pace.Sleep(ctx, admissionPoll); err != nil {
+		if err := throttle.Sleep(ctx, admissionPoll); err != nil {
 			return err
 		}
 	}

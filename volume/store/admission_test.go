@@ -12,7 +12,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 )
 

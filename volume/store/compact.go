@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/volume/index"
 	"minikv/volume/record"
 	"minikv/volume/segment"
@@ -163,7 +163,7 @@ func (r *compactRun) run(ctx context.Context) error {
 		})
 		r.st.compaction.unlock()
 		if errors.Is(err, errCopiesHeld) && !r.st.freeing.paused() {
-			if err := pace.Sleep(ctx, confirmationPoll); err != nil {
+			if err := throttle.Sleep(ctx, confirmationPoll); err != nil {
 				return err
 			}
 			continue
@@ -404,7 +404,7 @@ func (st *Store) endCompaction(s *seg, leave bool) {
 // are durable; in any case, no copy is still in flight. Blobs that fail their checksums are skipped
 // and added to the repair list.
 func (st *Store) copyLiveBlobs(ctx context.Context, s *seg, step func(s *seg, n int)) error {
-	p := pace.New(nil, st.o.CompactRate)
+	p := throttle.New(nil, st.o.CompactRate)
 	var groups []*group
 	copied := 0
 	flush := func() error {

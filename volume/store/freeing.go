@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -47,7 +47,7 @@ type freeingCheck struct {
 
 	// mu guards the following fields. It is held while space is freed, so that no other measurement
 	// takes that for the arrival of earlier space. It must be acquired before Store.mu.
-	mu          pace.Mutex
+	mu          throttle.Mutex
 	firstFree   int64 // the free space at Open
 	varies      bool  // the free space has changed since then; some file systems report a constant
 	unconfirmed unconfirmed

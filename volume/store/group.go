@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 )

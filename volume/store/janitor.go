@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // janitor runs the store's background work. Its tidying task watches the free space, removes dead
@@ -28,12 +28,12 @@ type janitor struct {
 
 	// rebuildMu is held during an index rebuild, and guards rebuildNext. It must be acquired before
 	// tidyMu.
-	rebuildMu   pace.Mutex
+	rebuildMu   throttle.Mutex
 	rebuildNext time.Time // earliest time to retry a failed rebuild
 
 	// tidyMu serializes tidying, segment removal and checkpoints. It guards removals, closed and
 	// indexNext.
-	tidyMu    pace.Mutex
+	tidyMu    throttle.Mutex
 	removals  int64
 	closed    bool
 	indexNext time.Time // earliest time to retry a failed automatic checkpoint
@@ -93,7 +93,7 @@ func (j *janitor) start() {
 
 // tick wakes all tasks in each interval of Options.Tidy, until the volume is closed.
 func (j *janitor) tick(tasks []chan struct{}) {
-	t := pace.NewTicker(j.st.o.Tidy)
+	t := throttle.NewTicker(j.st.o.Tidy)
 	defer t.Stop()
 	for {
 		select {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"minikv/internal/object"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/stripe"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 	"minikv/volume/segment"

@@ -5,7 +5,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 	"minikv/volume/record"
 )
 

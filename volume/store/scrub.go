@@ -11,7 +11,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/volume/index"
 	"minikv/volume/record"
 	"minikv/volume/segment"
@@ -188,7 +188,7 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate func() in
 		}
 		return nil
 	}
-	p := pace.New(nil, rate())
+	p := throttle.New(nil, rate())
 	step := int64(0)
 	gaps, err := s.Scan(segment.HeaderLen, end, func(off int64, h record.Header, _ []byte) error {
 		if st.mayHaveHole(s, off, &h) {

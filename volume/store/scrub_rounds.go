@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 	"minikv/volume/segment"
@@ -30,8 +30,8 @@ func (st *Store) scrubForever(ctx context.Context) {
 	began := st.estimateLastScrubStart()
 	for ctx.Err() == nil {
 		interrupted := st.scrub.next.Load() > 0
-		if rest := pace.UntilDue(time.Now(), began, st.o.ScrubInterval); rest > 0 && !interrupted {
-			_ = pace.Sleep(ctx, rest) // the loop checks ctx
+		if rest := throttle.UntilDue(time.Now(), began, st.o.ScrubInterval); rest > 0 && !interrupted {
+			_ = throttle.Sleep(ctx, rest) // the loop checks ctx
 			continue
 		}
 		began = time.Now()

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -44,7 +44,7 @@ func (d *diskState) low() bool { return d.room < d.margin()+min(d.total/25, 2*gi
 type diskMonitor struct {
 	state atomic.Pointer[diskState] // not nil after Open
 
-	mu      pace.Mutex // serializes measurements, and guards the following fields
+	mu      throttle.Mutex // serializes measurements, and guards the following fields
 	ballast *vfs.Ballast
 	refused int64 // the size of a refused prepare, until it would fit
 	// settled is the number of bytes that were written and freed at the last vfs.SettleUsage.

@@ -3,7 +3,7 @@ package store
 import (
 	"time"
 
-	"minikv/internal/tracing"
+	"minikv/internal/telemetry/tracing"
 )
 
 // groupTrace records the spans of a batch that has records of sampled requests.

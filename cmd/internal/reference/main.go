@@ -20,7 +20,7 @@ var generators = map[string]func(*page){
 	"s3-operations.md": s3Page,
 	"status-codes.md":  problemsPage,
 
-	"../../gateway/internal/console/src/lib/ops.gen.ts": typeScript,
+	"../../gateway/api/console/src/lib/ops.gen.ts": typeScript,
 }
 
 func main() {

@@ -29,7 +29,7 @@ type signature struct{ request, response types.Type }
 func loadSource() (*source, error) {
 	mode := packages.NeedName | packages.NeedSyntax | packages.NeedTypes | packages.NeedTypesInfo
 	loaded, err := packages.Load(&packages.Config{Mode: mode},
-		"minikv/internal/ops", "minikv/gateway/identity", "minikv/gateway/keyring", "minikv/internal/bulk")
+		"minikv/internal/ops", "minikv/gateway/identity", "minikv/gateway/keyring", "minikv/internal/ops/bulk")
 	if err != nil {
 		return nil, err
 	}

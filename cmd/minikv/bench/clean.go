@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"minikv/cmd/minikv/bench/wire"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -27,8 +27,8 @@ const (
 // bucketBackoff and deleteBackoff set the pauses after a failure to remove the bucket and to delete
 // objects, respectively.
 var (
-	bucketBackoff = pace.Backoff{First: time.Second, Max: 16 * time.Second}
-	deleteBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
+	bucketBackoff = throttle.Backoff{First: time.Second, Max: 16 * time.Second}
+	deleteBackoff = throttle.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
 )
 
 // LeftError reports that the cleanup could not remove all test objects or the bucket.
@@ -64,7 +64,7 @@ func (s *store) clean(ctx context.Context) error {
 		}
 		// The bucket is not empty, possibly because a write that seemed to fail took effect late. Wait,
 		// and delete those objects again.
-		pace.NoteRetry(ctx, err)
+		throttle.NoteRetry(ctx, err)
 		_ = bucketBackoff.Wait(ctx, try+1)
 		err = s.deleteAll(ctx, doubtful)
 	}
@@ -129,7 +129,7 @@ func (c *client) deleteChunk(ctx context.Context, chunk []uint64) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		pace.NoteRetry(ctx, err)
+		throttle.NoteRetry(ctx, err)
 		_ = deleteBackoff.Wait(ctx, try+1)
 	}
 	return err

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // load describes the requests that one store receives during one turn or warm-up.
@@ -65,7 +65,7 @@ func (c *client) loop(ctx context.Context, l *load, m *samples, i int) {
 }
 
 // clientBackoff sets how long a client waits after consecutive failures.
-var clientBackoff = pace.Backoff{First: 10 * time.Millisecond, Max: time.Second}
+var clientBackoff = throttle.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 
 // next waits until the nth request is due, and returns the time from which its latency is measured.
 // ok is false if the load has ended.
@@ -90,7 +90,7 @@ func (l *load) next(ctx context.Context, nth int) (at time.Time, ok bool) {
 	if wait <= 0 {
 		return due, true
 	}
-	err := pace.Sleep(ctx, wait)
+	err := throttle.Sleep(ctx, wait)
 	return time.Now(), err == nil
 }
 

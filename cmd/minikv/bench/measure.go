@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -178,8 +178,8 @@ func (c *client) fill(ctx context.Context, want int) error {
 		if refused || failed == fillTries {
 			return err
 		}
-		pace.NoteRetry(ctx, err)
-		_ = pace.Sleep(ctx, 10*clientBackoff.After(failed))
+		throttle.NoteRetry(ctx, err)
+		_ = throttle.Sleep(ctx, 10*clientBackoff.After(failed))
 	}
 	return ctx.Err()
 }

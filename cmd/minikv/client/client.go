@@ -30,8 +30,8 @@ import (
 	"minikv/sigv4"
 
 	"minikv/internal/certs"
+	"minikv/internal/client/httpclient"
 	"minikv/internal/digest"
-	"minikv/internal/httpclient"
 	"minikv/internal/object"
 )
 

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"os"
 
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // Open reports whether the server lets this client read its status. For a client without
@@ -29,7 +29,7 @@ func pinCertificate(t *tls.Config, file string) error {
 	if err != nil {
 		return fmt.Errorf("reading the server's certificate: %w", err)
 	}
-	leaf, _ := pem.Decode(saved.Text(text))
+	leaf, _ := pem.Decode(textenc.Text(text))
 	if leaf == nil {
 		return fmt.Errorf("%s contains no PEM certificate", file)
 	}

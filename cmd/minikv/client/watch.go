@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"minikv/internal/changestream"
+	"minikv/gateway/events/changestream"
 )
 
 // watchSilenceMax is how long a watch stream may go without a message before it is considered

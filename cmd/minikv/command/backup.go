@@ -14,12 +14,12 @@ import (
 
 	"minikv/cmd/minikv/progress"
 	"minikv/coordinator"
-	"minikv/coordinator/backup"
-	"minikv/internal/disks"
+	"minikv/coordinator/backupfile"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
+	"minikv/internal/node/tempdir"
 	"minikv/internal/ops"
-	"minikv/internal/scratch"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
 	"minikv/internal/vfs"
 )
 
@@ -84,7 +84,7 @@ func (c *chunkWriter) Chunk(b []byte) error {
 // checkedBackup calls fetch to write a backup to w, and returns the backup's header. It parses the
 // stream while it is written, so a backup that was truncated or corrupted in transit is an error.
 // Unless dir is empty, it stops after the header if the backup does not fit into that directory.
-func checkedBackup(w io.Writer, dir string, fetch func(io.Writer) error) (h backup.Header, err error) {
+func checkedBackup(w io.Writer, dir string, fetch func(io.Writer) error) (h backupfile.Header, err error) {
 	r, in := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
@@ -103,10 +103,10 @@ func checkedBackup(w io.Writer, dir string, fetch func(io.Writer) error) (h back
 }
 
 // readWholeBackup reads a backup to its end, which verifies it, and returns its header.
-func readWholeBackup(r io.Reader, dir string) (backup.Header, error) {
-	b, err := backup.NewReader(r)
+func readWholeBackup(r io.Reader, dir string) (backupfile.Header, error) {
+	b, err := backupfile.NewReader(r)
 	if err != nil {
-		return backup.Header{}, err
+		return backupfile.Header{}, err
 	}
 	h := b.Header
 	if dir != "" {
@@ -120,8 +120,8 @@ func readWholeBackup(r io.Reader, dir string) (backup.Header, error) {
 
 // backupTo writes a backup to a temporary file, and renames that file to name once the backup is
 // verified and synced.
-func backupTo(name string, fetch func(io.Writer) error) (h backup.Header, size uint64, err error) {
-	private, err := scratch.New(filepath.Dir(name), scratch.Backup)
+func backupTo(name string, fetch func(io.Writer) error) (h backupfile.Header, size uint64, err error) {
+	private, err := tempdir.New(filepath.Dir(name), tempdir.Backup)
 	if err != nil {
 		return h, 0, err
 	}
@@ -268,7 +268,7 @@ func (u contextReader) Read(p []byte) (int, error) {
 // keyCheck.reportMissing has already printed it as text.
 func printRestored(e *env, r *coordinator.Restored, data, missingKeys string) error {
 	defer warnOfMinIOFolder(e, r, data, r.Made)
-	if slices.ContainsFunc(r.Volumes, func(v backup.Volume) bool { return v.Node != "" }) {
+	if slices.ContainsFunc(r.Volumes, func(v backupfile.Volume) bool { return v.Node != "" }) {
 		defer fmt.Fprintln(e.err, "Before you start any node, move the directory coordinator aside on all the other nodes. "+
 			"They would go on as a second cluster with it.")
 	}

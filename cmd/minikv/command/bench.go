@@ -20,10 +20,10 @@ import (
 
 	"minikv/cmd/minikv/bench"
 	"minikv/cmd/minikv/bench/wire"
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/progress"
 	"minikv/cmd/minikv/transfer"
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 	"minikv/internal/units"
 	"minikv/sigv4"
 )
@@ -235,7 +235,7 @@ func (b *benchFlags) addServers(ctx context.Context) error {
 		}
 	}
 	if keys.AccessKey == "" {
-		keys = objects.DevKeys(ctx, web.Do, endpoint)
+		keys = objectcmd.DevKeys(ctx, web.Do, endpoint)
 	}
 	if keys.AccessKey == "" {
 		return usagef("credentials are missing: MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
@@ -261,7 +261,7 @@ func (b *benchFlags) endpoint(ctx context.Context, send s3client.HTTP, file map[
 		return named, nil
 	}
 	rest := cmp.Or(b.rest, configuredREST(file))
-	node, err := objects.AskNode(ctx, send, cmp.Or(rest, endpointDefault))
+	node, err := objectcmd.AskNode(ctx, send, cmp.Or(rest, endpointDefault))
 	if err != nil {
 		return "", usageError{err}
 	}

@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/buckets"
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/bucketcmd"
+	"minikv/cmd/minikv/objectcmd"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/s3client"
 )
 
 const bucketHelp = "Show the settings of a bucket, after changing those that a flag names. Other lifecycle rules and policy " +
@@ -71,7 +71,7 @@ func (b *bucketSettingsCommand) run(c *cobra.Command, args []string) error {
 	}
 	settings, err := b.apply(c.Context(), store.Bucket(name), change)
 	if err != nil {
-		return objectError{about(objects.Path{Bucket: name}, err)}
+		return objectError{about(objectcmd.Path{Bucket: name}, err)}
 	}
 	if err := b.print(settings); err != nil {
 		return err
@@ -83,8 +83,8 @@ func (b *bucketSettingsCommand) run(c *cobra.Command, args []string) error {
 }
 
 // apply makes a change, and returns the settings after it.
-func (b *bucketSettingsCommand) apply(ctx context.Context, bucket *s3client.Bucket, change *buckets.Change) (*buckets.Settings, error) {
-	now, err := buckets.Read(ctx, bucket)
+func (b *bucketSettingsCommand) apply(ctx context.Context, bucket *s3client.Bucket, change *bucketcmd.Change) (*bucketcmd.Settings, error) {
+	now, err := bucketcmd.Read(ctx, bucket)
 	if err != nil || change.IsEmpty() {
 		return now, err
 	}
@@ -101,10 +101,10 @@ func (b *bucketSettingsCommand) apply(ctx context.Context, bucket *s3client.Buck
 	if err := change.Apply(ctx, bucket, now); err != nil {
 		return nil, err
 	}
-	return buckets.Read(ctx, bucket)
+	return bucketcmd.Read(ctx, bucket)
 }
 
-func (b *bucketSettingsCommand) print(s *buckets.Settings) error {
+func (b *bucketSettingsCommand) print(s *bucketcmd.Settings) error {
 	if b.e.json {
 		return printJSON(b.e.out, s)
 	}
@@ -128,7 +128,7 @@ func bucketRows[T fmt.Stringer](setting string, values []T, complete bool) (rows
 	}
 	switch {
 	case !complete:
-		return append(rows, []string{setting, buckets.Unknown})
+		return append(rows, []string{setting, bucketcmd.Unknown})
 	case len(rows) == 0:
 		return [][]string{{setting, "off"}}
 	}

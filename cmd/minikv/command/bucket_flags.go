@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"minikv/cmd/minikv/internal/buckets"
-	"minikv/gateway/iam/anonymous"
+	"minikv/cmd/minikv/bucketcmd"
+	"minikv/gateway/auth/publicaccess"
 	"minikv/internal/units"
 )
 
@@ -36,8 +36,8 @@ func (f *oneFolder) Set(name string) error {
 }
 
 // bucketChange returns the change that the flags of addBucketChangeFlags ask for.
-func bucketChange(f *pflag.FlagSet) (c *buckets.Change, err error) {
-	c = new(buckets.Change)
+func bucketChange(f *pflag.FlagSet) (c *bucketcmd.Change, err error) {
+	c = new(bucketcmd.Change)
 	if c.Prefix, err = folderPrefix(f.Lookup("folder")); err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func bucketChange(f *pflag.FlagSet) (c *buckets.Change, err error) {
 		if err != nil {
 			return nil, err
 		}
-		c.Expiry = append(c.Expiry, buckets.Expiry{Prefix: c.Prefix, Noncurrent: name != "expire", Days: days})
+		c.Expiry = append(c.Expiry, bucketcmd.Expiry{Prefix: c.Prefix, Noncurrent: name != "expire", Days: days})
 	}
 	if c.Prefix != "" && (c.IsEmpty() || c.Versioning != nil) {
 		return nil, usagef("--folder goes only with --expire, --expire-noncurrent and --public")
@@ -90,11 +90,11 @@ func versioningChoice(f *pflag.Flag) (*bool, error) {
 	return nil, usagef("--versioning %q: give on or off", f.Value)
 }
 
-func publicMode(f *pflag.Flag) (*anonymous.Mode, error) {
+func publicMode(f *pflag.Flag) (*publicaccess.Mode, error) {
 	if !f.Changed {
 		return nil, nil
 	}
-	mode, err := anonymous.ParseMode(units.Choice(f.Value.String()))
+	mode, err := publicaccess.ParseMode(units.Choice(f.Value.String()))
 	if err != nil {
 		return nil, usagef("--public: %w", err)
 	}

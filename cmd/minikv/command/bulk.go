@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/time/rate"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/progress"
 )
 
@@ -28,7 +28,7 @@ type transferLimits struct {
 }
 
 // bulkCommand is what cp, mv, sync, rm and rb share: the flags, guards and output of an
-// objects.Run.
+// objectcmd.Run.
 type bulkCommand struct {
 	doing, done   string // such as "copying" and "copied"
 	quiet, dryRun bool
@@ -41,7 +41,7 @@ func (p *bulkCommand) addFlags(c *cobra.Command) {
 	f.BoolVarP(&p.quiet, "quiet", "q", false, "print only failures and warnings")
 	f.BoolVar(&p.dryRun, "dry-run", false, "list what would be "+p.done+", and change nothing")
 	acceptFlagSpelling(c, "dryrun", "dry-run")
-	f.Func("parallel", fmt.Sprintf("`number` of objects to work on concurrently (default %d)", objects.Parallel), func(text string) error {
+	f.Func("parallel", fmt.Sprintf("`number` of objects to work on concurrently (default %d)", objectcmd.Parallel), func(text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > parallelMax {
 			return fmt.Errorf("allowed: 1 to %d", parallelMax)
@@ -57,7 +57,7 @@ func (p *bulkCommand) addBandwidthFlag(c *cobra.Command) {
 		if text == "" {
 			return errors.New("allowed: a size such as 10MiB, or 0")
 		}
-		p.conn.transfers.bandwidth, err = objects.ParseBandwidth(text)
+		p.conn.transfers.bandwidth, err = objectcmd.ParseBandwidth(text)
 		return err
 	})
 }
@@ -73,8 +73,8 @@ func (p *bulkCommand) addMaxDeleteFlag(c *cobra.Command) {
 	})
 }
 
-func (p *bulkCommand) guards(e *env, line *progress.Line) objects.Guards {
-	g := objects.Guards{
+func (p *bulkCommand) guards(e *env, line *progress.Line) objectcmd.Guards {
+	g := objectcmd.Guards{
 		DeleteMax: p.deleteMax,
 		// A warning that cannot be written does not stop the work.
 		Warn: func(text string) { _ = line.Print(e.err, "minikv: warning: %s\n", text) },
@@ -88,7 +88,7 @@ func (p *bulkCommand) guards(e *env, line *progress.Line) objects.Guards {
 	return g
 }
 
-func (p *bulkCommand) run(ctx context.Context, e *env, store *objects.Store, do func(context.Context, *objects.Run) error) error {
+func (p *bulkCommand) run(ctx context.Context, e *env, store *objectcmd.Store, do func(context.Context, *objectcmd.Run) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// If the reader of the output exits, the Run must still remove its partial files and uploads.
@@ -96,14 +96,14 @@ func (p *bulkCommand) run(ctx context.Context, e *env, store *objects.Store, do 
 	signal.Notify(brokenPipes, syscall.SIGPIPE)
 	e.interrupted = "some objects may have been " + p.done + "; run the command again"
 	var (
-		totals    objects.Totals
+		totals    objectcmd.Totals
 		unwritten error
 	)
 	line, begun := e.progress(), time.Now()
 	line.Show(p.state(totals))
-	err := do(ctx, &objects.Run{
+	err := do(ctx, &objectcmd.Run{
 		Store: store, Guards: p.guards(e, line), DryRun: p.dryRun, Parallel: p.conn.transfers.parallel,
-		Report: func(r objects.Result) {
+		Report: func(r objectcmd.Result) {
 			// The run continues after other failed writes, so its later results are still reported.
 			printErr := p.print(e, line, r)
 			unwritten = cmp.Or(unwritten, printErr)
@@ -111,7 +111,7 @@ func (p *bulkCommand) run(ctx context.Context, e *env, store *objects.Store, do 
 				cancel()
 			}
 		},
-		Progress: func(t objects.Totals) {
+		Progress: func(t objectcmd.Totals) {
 			totals = t
 			if line.Live() {
 				line.Show(p.state(t))
@@ -129,7 +129,7 @@ func (p *bulkCommand) run(ctx context.Context, e *env, store *objects.Store, do 
 }
 
 // summarize prints the summary on a terminal, unless one quick result has said it all.
-func (p *bulkCommand) summarize(e *env, t objects.Totals, took time.Duration) {
+func (p *bulkCommand) summarize(e *env, t objectcmd.Totals, took time.Duration) {
 	results := t.Done + t.Untouched + t.Failed
 	isWorthIt := results > 1 || t.Untouched > 0 || (t.Done > 0 && took > time.Second)
 	if isWorthIt && isTerminal(e.err) && !p.quiet && !e.json {

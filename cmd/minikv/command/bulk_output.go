@@ -5,24 +5,24 @@ import (
 	"strings"
 	"time"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/progress"
 	"minikv/cmd/minikv/transfer"
 )
 
-// resultLine is the JSON form of an objects.Result.
+// resultLine is the JSON form of an objectcmd.Result.
 type resultLine struct {
-	Source   string          `json:"source"`
-	Version  string          `json:"version_id,omitempty"`
-	UploadID string          `json:"upload_id,omitempty"`
-	Target   string          `json:"target,omitempty"`
-	Size     *int64          `json:"size,omitempty"`
-	Outcome  objects.Outcome `json:"outcome,omitempty"`
-	DryRun   bool            `json:"dry_run,omitempty"`
-	Error    string          `json:"error,omitempty"`
+	Source   string            `json:"source"`
+	Version  string            `json:"version_id,omitempty"`
+	UploadID string            `json:"upload_id,omitempty"`
+	Target   string            `json:"target,omitempty"`
+	Size     *int64            `json:"size,omitempty"`
+	Outcome  objectcmd.Outcome `json:"outcome,omitempty"`
+	DryRun   bool              `json:"dry_run,omitempty"`
+	Error    string            `json:"error,omitempty"`
 }
 
-func (p *bulkCommand) print(e *env, line *progress.Line, r objects.Result) error {
+func (p *bulkCommand) print(e *env, line *progress.Line, r objectcmd.Result) error {
 	out := resultLine{Source: r.Source.String(), Version: r.Source.Version, UploadID: r.UploadID, Target: r.Target.String(), DryRun: p.dryRun}
 	what := printable(out.Source)
 	if out.Version != "" {
@@ -44,11 +44,11 @@ func (p *bulkCommand) print(e *env, line *progress.Line, r objects.Result) error
 	}
 	done := p.done
 	switch out.Outcome {
-	case objects.Replaced:
+	case objectcmd.Replaced:
 		what += " (replaced)"
-	case objects.Kept:
+	case objectcmd.Kept:
 		done, what = "kept", "the existing "+printable(out.Target)
-	case objects.Deleted:
+	case objectcmd.Deleted:
 		done = string(out.Outcome)
 	}
 	switch {
@@ -63,7 +63,7 @@ func (p *bulkCommand) print(e *env, line *progress.Line, r objects.Result) error
 }
 
 // state shows bytes while there are any to copy, and otherwise objects.
-func (p *bulkCommand) state(t objects.Totals) progress.State {
+func (p *bulkCommand) state(t objectcmd.Totals) progress.State {
 	count := progress.State{What: p.doing, Done: t.Finished, Total: t.Found, Least: !t.AllFound(), Unit: "objects"}
 	waitsForBytes := t.Bytes > 0 || t.BytesFound > 0
 	switch {
@@ -91,7 +91,7 @@ func (p *bulkCommand) state(t objects.Totals) progress.State {
 }
 
 // summary returns a line such as "copied 3 objects (1.5 MiB) in 2s; 8 unchanged, 1 deleted".
-func (p *bulkCommand) summary(t objects.Totals, took time.Duration) string {
+func (p *bulkCommand) summary(t objectcmd.Totals, took time.Duration) string {
 	text := fmt.Sprintf("%s %d objects", p.done, t.Done-t.Deleted)
 	if t.Done-t.Deleted == 1 {
 		text = p.done + " 1 object"

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/gateway/iam/policy"
 	"minikv/gateway/identity"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/policy"
 )
 
 type evaluations struct{ EvaluationResults []identity.Evaluation }

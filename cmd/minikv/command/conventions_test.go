@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // commandExceptions lists, by command, the exceptions to the conventions of the CLI, and the

@@ -13,7 +13,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/units"
 )
 
@@ -204,7 +204,7 @@ func (e *env) showConversion(ctx context.Context, cl *client.Client, wait bool) 
 				return err
 			}
 		}
-		if err := pace.Sleep(ctx, 500*time.Millisecond); err != nil {
+		if err := throttle.Sleep(ctx, 500*time.Millisecond); err != nil {
 			return err
 		}
 		if a, err = ops.Call(ctx, cl, ops.ConvertStatus, &ops.None{}, nil); err != nil {

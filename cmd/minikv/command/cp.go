@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/net/http/httpguts"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/object"
 )
@@ -31,7 +31,7 @@ func newCp(e *env) *cobra.Command {
 		Example: "  minikv cp cat.jpg dog.jpg s3://photos/2026/\n  minikv cp --recursive s3://photos/2026 pictures\n" +
 			"  tar c . | minikv cp - s3://backups/home.tar",
 	}
-	job := new(objects.Copy)
+	job := new(objectcmd.Copy)
 	addVersionFlag(c)
 	c.Flags().BoolVarP(&job.Recursive, "recursive", "r", false, "copy everything in the folder or directory")
 	runCopy(e, c, job, math.MaxInt, &bulkCommand{doing: "copying", done: "copied"})
@@ -39,7 +39,7 @@ func newCp(e *env) *cobra.Command {
 }
 
 // runCopy gives c the flags and arguments that cp, mv and sync share, and makes it run job.
-func runCopy(e *env, c *cobra.Command, job *objects.Copy, argsMax int, bulk *bulkCommand) {
+func runCopy(e *env, c *cobra.Command, job *objectcmd.Copy, argsMax int, bulk *bulkCommand) {
 	bulk.addFlags(c)
 	bulk.addBandwidthFlag(c)
 	addFilterFlags(c, &job.Filter)
@@ -58,7 +58,7 @@ func runCopy(e *env, c *cobra.Command, job *objects.Copy, argsMax int, bulk *bul
 			return err
 		}
 		job.Sources, job.Target = paths[:len(paths)-1], paths[len(paths)-1]
-		if job.Target == objects.Stream && e.json {
+		if job.Target == objectcmd.Stream && e.json {
 			return usagef("--json needs a file as the target, because the object's data is written to standard output")
 		}
 		job.Header, err = copyHeader(*contentType, *cacheControl, *class, *metadata)
@@ -68,7 +68,7 @@ func runCopy(e *env, c *cobra.Command, job *objects.Copy, argsMax int, bulk *bul
 		if err := applyVersion(c, job.Sources); err != nil {
 			return usageError{err}
 		}
-		if job.Mode == objects.Sync && bulk.deleteMax != nil && !job.Delete {
+		if job.Mode == objectcmd.Sync && bulk.deleteMax != nil && !job.Delete {
 			return usagef("--max-delete needs --delete")
 		}
 		if err := job.Check(); err != nil {
@@ -76,21 +76,21 @@ func runCopy(e *env, c *cobra.Command, job *objects.Copy, argsMax int, bulk *bul
 		}
 		return nil
 	}
-	runStoreOn(e, c, &bulk.conn, func(ctx context.Context, store *objects.Store) error {
-		if job.Target == objects.Stream && !bulk.dryRun {
+	runStoreOn(e, c, &bulk.conn, func(ctx context.Context, store *objectcmd.Store) error {
+		if job.Target == objectcmd.Stream && !bulk.dryRun {
 			return catObject(ctx, e, store, job.Sources[0])
 		}
 		job.MayMeanDryRun = job.NoClobber && !e.spelledOut("--no-clobber")
 		ctx, stop := cancelOnHangup(ctx)
 		defer stop()
-		if job.Sources[0] == objects.Stream {
-			job.In = objects.ReadStream(ctx, e.in)
+		if job.Sources[0] == objectcmd.Stream {
+			job.In = objectcmd.ReadStream(ctx, e.in)
 		}
 		job.ReportReplaced = isTerminal(e.out) && !e.json && !bulk.quiet
 		// The SDK's upload manager logs some of the errors that it also returns.
 		defer log.SetOutput(log.Writer())
 		log.SetOutput(io.Discard)
-		return bulk.run(ctx, e, store, func(ctx context.Context, r *objects.Run) error { return r.Copy(ctx, job) })
+		return bulk.run(ctx, e, store, func(ctx context.Context, r *objectcmd.Run) error { return r.Copy(ctx, job) })
 	})
 }
 
@@ -101,14 +101,14 @@ func (e *env) spelledOut(flag string) bool {
 }
 
 // copyPath parses an argument of cp, which is local unless it is an S3 URI.
-func copyPath(arg string) (objects.Path, error) {
+func copyPath(arg string) (objectcmd.Path, error) {
 	if _, remote := object.CutScheme(arg); remote {
 		return remotePath(arg)
 	}
 	if arg == "/dev/stdout" { // it may be redirected to a file, which a download would replace
-		return objects.Stream, nil
+		return objectcmd.Stream, nil
 	}
-	return objects.Path{Key: arg}, nil
+	return objectcmd.Path{Key: arg}, nil
 }
 
 func copyHeader(contentType, cacheControl, class string, metadata []string) (http.Header, error) {
@@ -131,7 +131,7 @@ func copyHeader(contentType, cacheControl, class string, metadata []string) (htt
 		if !ok || !httpguts.ValidHeaderFieldName(name) {
 			return nil, usagef("--metadata is %q; allowed: NAME=VALUE, such as author=ann", pair)
 		}
-		h.Set(objects.MetaPrefix+name, value)
+		h.Set(objectcmd.MetaPrefix+name, value)
 	}
 	for name := range h {
 		if !httpguts.ValidHeaderFieldValue(h.Get(name)) {
@@ -168,7 +168,7 @@ func newCat(e *env) *cobra.Command {
 	}
 	addVersionFlag(c)
 	paths := pathArgs(c, 1, math.MaxInt)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
 		if e.json {
 			return usagef("cat prints the object's data, so it has no --json; minikv stat --json describes an object")
 		}
@@ -183,7 +183,7 @@ func newCat(e *env) *cobra.Command {
 	return c
 }
 
-func catObject(ctx context.Context, e *env, store *objects.Store, p objects.Path) error {
+func catObject(ctx context.Context, e *env, store *objectcmd.Store, p objectcmd.Path) error {
 	out, err := store.Open(ctx, p)
 	if err != nil {
 		return about(p, err)

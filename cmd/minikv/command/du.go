@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/progress"
 )
 
@@ -19,13 +19,13 @@ func newDu(e *env) *cobra.Command {
 			"every object.\n\n" + filterHelp,
 		Example: "  minikv du\n  minikv du photos --depth 1\n  minikv du photos/2026 --exclude '*' --include '*.jpg'",
 	}
-	var o objects.UsageOptions
+	var o objectcmd.UsageOptions
 	addFilterFlags(c, &o.Filter)
 	readable := addReadableFlag(c)
 	c.Flags().BoolVar(&o.Versions, "versions", false, "count all versions, not only the current ones")
 	depth := c.Flags().Uint8P("depth", "d", 0, "also print the subfolders, down to this `number` of levels")
 	paths := pathArgs(c, 0, math.MaxInt)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
 		if !c.Flag("human-readable").Changed {
 			*readable = isTerminal(e.out)
 		}
@@ -55,13 +55,13 @@ func newDu(e *env) *cobra.Command {
 	return c
 }
 
-func orAllBuckets(ctx context.Context, store *objects.Store, paths []objects.Path) ([]objects.Path, error) {
+func orAllBuckets(ctx context.Context, store *objectcmd.Store, paths []objectcmd.Path) ([]objectcmd.Path, error) {
 	if len(paths) > 0 {
 		return paths, nil
 	}
 	buckets, err := store.Buckets(ctx)
 	for _, b := range buckets {
-		paths = append(paths, objects.Path{Bucket: b.Key})
+		paths = append(paths, objectcmd.Path{Bucket: b.Key})
 	}
 	return paths, err
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/emptyflags"
+	"minikv/cmd/minikv/emptyflags"
 )
 
 // harmlessIfEmpty has the flags whose empty value does not widen a command.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/bulk"
 	"minikv/internal/object"
+	"minikv/internal/ops/bulk"
 	"minikv/internal/units"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"minikv/cmd/minikv/client"
+	"minikv/internal/client/httpclient"
 	"minikv/internal/config"
-	"minikv/internal/httpclient"
 	"minikv/internal/node"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
-	"minikv/cmd/minikv/internal/tables"
+	"minikv/cmd/minikv/objectcmd"
+	"minikv/cmd/minikv/tablecmd"
 	"minikv/internal/iceberg"
 	"minikv/internal/object"
 )
@@ -29,7 +29,7 @@ func newTable(e *env) *cobra.Command {
 // tableScope is the argument BUCKET[/NAMESPACE[/TABLE]].
 type tableScope struct {
 	bucket string
-	tables.Scope
+	tablecmd.Scope
 }
 
 func (s *tableScope) addFlags(c *cobra.Command) {
@@ -75,8 +75,8 @@ func newTableLs(e *env) *cobra.Command {
 		Example: "  minikv table ls lake\n  minikv table ls lake/sales/eu --json",
 	}
 	scope.addFlags(c)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
-		all, findings, err := tables.Warehouse{Bucket: store.Bucket(scope.bucket)}.List(ctx, scope.Scope)
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
+		all, findings, err := tablecmd.Warehouse{Bucket: store.Bucket(scope.bucket)}.List(ctx, scope.Scope)
 		if err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func newTableLs(e *env) *cobra.Command {
 	return c
 }
 
-func printTables(e *env, all []tables.Table) error {
+func printTables(e *env, all []tablecmd.Table) error {
 	if e.json {
 		for _, t := range all {
 			if err := printJSON(e.out, t); err != nil {
@@ -105,7 +105,7 @@ func printTables(e *env, all []tables.Table) error {
 }
 
 // reportFindings prints the findings, and returns summary as an error if there are problems.
-func reportFindings(e *env, f tables.Findings, summary string) error {
+func reportFindings(e *env, f tablecmd.Findings, summary string) error {
 	for _, note := range f.Notes {
 		fmt.Fprintln(e.err, "minikv: note:", printable(note))
 	}
@@ -171,15 +171,15 @@ func (r *tableRollback) parseTo(*cobra.Command, []string) error {
 	return nil
 }
 
-func (r *tableRollback) run(ctx context.Context, store *objects.Store) error {
-	w := tables.Warehouse{Bucket: store.Bucket(r.bucket)}
+func (r *tableRollback) run(ctx context.Context, store *objectcmd.Store) error {
+	w := tablecmd.Warehouse{Bucket: store.Bucket(r.bucket)}
 	steps, findings, err := w.Plan(ctx, r.Scope, r.to)
 	if err != nil {
 		return err
 	}
 	for _, step := range steps {
 		if err := r.take(ctx, w, step); err != nil {
-			findings.Problems = append(findings.Problems, tables.Problem{Name: step.Name, Err: err})
+			findings.Problems = append(findings.Problems, tablecmd.Problem{Name: step.Name, Err: err})
 		}
 		if err := ctx.Err(); err != nil {
 			return err
@@ -196,7 +196,7 @@ func (r *tableRollback) run(ctx context.Context, store *objects.Store) error {
 }
 
 // take prints a step, after it has carried it out if --yes is set.
-func (r *tableRollback) take(ctx context.Context, w tables.Warehouse, step tables.Step) error {
+func (r *tableRollback) take(ctx context.Context, w tablecmd.Warehouse, step tablecmd.Step) error {
 	verb := "would roll back"
 	if r.yes {
 		verb = "rolled back"
@@ -206,7 +206,7 @@ func (r *tableRollback) take(ctx context.Context, w tables.Warehouse, step table
 		}
 	}
 	line := struct {
-		tables.Step
+		tablecmd.Step
 		Done bool `json:"done"`
 	}{step, r.yes}
 	return printLine(r.env, line, "%s %s to its metadata of %s (%s)\n",

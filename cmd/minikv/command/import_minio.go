@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	minioenv "minikv/cmd/minikv/minio/env"
 	"minikv/cmd/minikv/transfer"
-	"minikv/internal/miniofolder"
+	minioenv "minikv/internal/minio/minioenv"
+	"minikv/internal/minio/miniofolder"
 )
 
 // minioDrives returns the paths in --from and the arguments, if they are the drives of a MinIO

@@ -12,7 +12,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/units"
 )
 
@@ -181,7 +181,7 @@ func (e *env) awaitJob(ctx context.Context, cl *client.Client, id string) error 
 			return jobOutcome(j)
 		}
 		line.Show(progress.State{What: j.Operation, More: jobSummary(j)})
-		if err := pace.Sleep(ctx, 500*time.Millisecond); err != nil {
+		if err := throttle.Sleep(ctx, 500*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/gateway/keyring"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 func newKeyring(e *env) *cobra.Command {
@@ -78,7 +78,7 @@ func formerSecret(e *env, name string) (string, error) {
 		from = f
 	}
 	text, err := io.ReadAll(io.LimitReader(from, formerSecretMax))
-	return strings.TrimSpace(string(saved.Text(text))), err
+	return strings.TrimSpace(string(textenc.Text(text))), err
 }
 
 func showKeyring(e *env, st *keyring.Status) error {

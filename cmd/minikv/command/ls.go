@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
-	"minikv/internal/s3client"
+	"minikv/cmd/minikv/objectcmd"
+	"minikv/internal/client/s3client"
 )
 
 func newLs(e *env) *cobra.Command {
@@ -26,13 +26,13 @@ func newLs(e *env) *cobra.Command {
 			"Exits with 3 if no key has the prefix. minikv buckets also shows the buckets that others share with you.",
 		Example: "  minikv ls\n  minikv ls photos/2026/\n  minikv ls --recursive s3://photos\n  minikv ls --incomplete -H",
 	}
-	var in objects.Scope
+	var in objectcmd.Scope
 	c.Flags().BoolVarP(&in.Recursive, "recursive", "r", false, "list all objects below the prefix, with their whole keys")
 	c.Flags().BoolVar(&in.Versions, "versions", false, "list all versions and delete markers, newest first, with their IDs")
 	incomplete := c.Flags().Bool("incomplete", false, "list incomplete multipart uploads instead of objects")
 	readable := addReadableFlag(c)
 	paths := pathArgs(c, 0, 1)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
 		if *incomplete && in.Versions {
 			return usagef("an incomplete upload has no versions; leave out --versions")
 		}
@@ -47,7 +47,7 @@ func newLs(e *env) *cobra.Command {
 			}
 			return about(p, err)
 		}
-		if in != (objects.Scope{}) {
+		if in != (objectcmd.Scope{}) {
 			return usagef("--recursive and --versions need a bucket")
 		}
 		buckets, err := store.Buckets(ctx)
@@ -68,13 +68,13 @@ func newLs(e *env) *cobra.Command {
 	return c
 }
 
-func listUnfinished(ctx context.Context, e *env, store *objects.Store, paths []objects.Path, readable bool) error {
+func listUnfinished(ctx context.Context, e *env, store *objectcmd.Store, paths []objectcmd.Path, readable bool) error {
 	paths, err := orAllBuckets(ctx, store, paths)
 	if err != nil {
 		return err
 	}
 	for _, p := range paths {
-		err := store.ListUnfinished(ctx, p, func(u objects.Unfinished) error {
+		err := store.ListUnfinished(ctx, p, func(u objectcmd.Unfinished) error {
 			return printLine(e, u, "%s\t%s\t%s\n", timeText(u.Began), listedSize(u.Size, readable), printable(u.Path().String()))
 		})
 		if err != nil {
@@ -84,7 +84,7 @@ func listUnfinished(ctx context.Context, e *env, store *objects.Store, paths []o
 	return nil
 }
 
-func printEntry(e *env, p objects.Path, in objects.Scope, entry s3client.Entry, readable bool) error {
+func printEntry(e *env, p objectcmd.Path, in objectcmd.Scope, entry s3client.Entry, readable bool) error {
 	name := entry.Key
 	if !in.Recursive {
 		name = cmp.Or(name[strings.LastIndex(p.Key, "/")+1:], "./")
@@ -99,7 +99,7 @@ func printEntry(e *env, p objects.Path, in objects.Scope, entry s3client.Entry, 
 	if in.Versions {
 		fields = append(fields, orDash(entry.Version))
 	}
-	return printLine(e, objects.InfoOf(p.Bucket, entry), "%s\n", strings.Join(fields, "\t"))
+	return printLine(e, objectcmd.InfoOf(p.Bucket, entry), "%s\n", strings.Join(fields, "\t"))
 }
 
 func newStat(e *env) *cobra.Command {
@@ -111,7 +111,7 @@ func newStat(e *env) *cobra.Command {
 	}
 	addVersionFlag(c)
 	paths := pathArgs(c, 1, 1)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
 		p := (*paths)[0]
 		if p.Key == "" {
 			b, err := store.StatBucket(ctx, p.Bucket)

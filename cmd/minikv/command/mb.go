@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 func newMb(e *env) *cobra.Command {
@@ -14,7 +14,7 @@ func newMb(e *env) *cobra.Command {
 		Use: "mb BUCKET", Short: "Create a bucket",
 		Example: "  minikv mb photos\n  minikv mb logs --quota 100GiB\n  minikv mb s3://contracts --object-lock",
 	}
-	var o objects.BucketOptions
+	var o objectcmd.BucketOptions
 	c.Flags().BoolVar(&o.Versioning, "versioning", false, "keep all versions of objects")
 	c.Flags().BoolVar(&o.ObjectLock, "object-lock", false, "allow retention periods and legal holds, which turns versioning on")
 	c.Flags().Func("quota", "limit the bucket to this `size`, such as 100GiB", func(text string) (err error) {
@@ -23,11 +23,11 @@ func newMb(e *env) *cobra.Command {
 	})
 	ignore := c.Flags().BoolP("ignore-existing", "p", false, "succeed without a change if the bucket exists and has the requested settings")
 	paths := pathArgs(c, 1, 1)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
 		p, text := (*paths)[0], "created %s\n"
 		err := store.MakeBucket(ctx, p.Bucket, o)
 		created := err == nil
-		if *ignore && errors.Is(err, objects.ErrBucketExists) {
+		if *ignore && errors.Is(err, objectcmd.ErrBucketExists) {
 			text, err = "%s exists already\n", store.CheckBucket(ctx, p.Bucket, o)
 		}
 		if err != nil {
@@ -50,9 +50,9 @@ func newRb(e *env) *cobra.Command {
 	bulk := &bulkCommand{doing: "deleting", done: "deleted", quiet: true}
 	bulk.addMaxDeleteFlag(c)
 	paths := pathArgs(c, 1, 1)
-	runStore(e, c, func(ctx context.Context, store *objects.Store) error {
+	runStore(e, c, func(ctx context.Context, store *objectcmd.Store) error {
 		p := (*paths)[0]
-		remove := func(ctx context.Context, r *objects.Run) error { return r.RemoveBucket(ctx, p.Bucket, *force) }
+		remove := func(ctx context.Context, r *objectcmd.Run) error { return r.RemoveBucket(ctx, p.Bucket, *force) }
 		if err := bulk.run(ctx, e, store, remove); err != nil {
 			return about(p, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/cmd/minikv/client"
-	minioenv "minikv/cmd/minikv/minio/env"
+	minioenv "minikv/internal/minio/minioenv"
 )
 
 // installedAsMinIO reports whether the file named minio in this executable's directory is the

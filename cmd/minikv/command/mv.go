@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 func newMv(e *env) *cobra.Command {
@@ -17,7 +17,7 @@ func newMv(e *env) *cobra.Command {
 			"encryption names a key.\n\n" + maxDeleteHelp + "\n\n" + filterHelp + "\n\n" + partialHelp,
 		Example: "  minikv mv s3://photos/cat.jpg s3://photos/2026/\n  minikv mv --recursive --no-clobber camera s3://photos/2026",
 	}
-	job := &objects.Copy{Mode: objects.Move}
+	job := &objectcmd.Copy{Mode: objectcmd.Move}
 	c.Flags().BoolVarP(&job.Recursive, "recursive", "r", false, "move everything in the folder or directory")
 	bulk := &bulkCommand{doing: "moving", done: "moved"}
 	bulk.addMaxDeleteFlag(c)

@@ -9,7 +9,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const replaceHelp = "Finish the replacement of a dead node. First start its old command on an empty disk. This command " +
@@ -63,7 +63,7 @@ func awaitNode(ctx context.Context, cl *client.Client, node string) (*ops.Status
 		default:
 			return nil, errs.E("", errs.Conflict, "node %s is not running: first start its old command on an empty disk", printable(node))
 		}
-		if err := pace.Sleep(ctx, waitEvery); err != nil {
+		if err := throttle.Sleep(ctx, waitEvery); err != nil {
 			return nil, err
 		}
 	}

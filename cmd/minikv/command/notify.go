@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/gateway/documents"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/ops"
 )
 
-const notifyWorkerPrefix = documents.NotificationWorkers + "/"
+const notifyWorkerPrefix = bucketconfig.NotificationWorkers + "/"
 
 func newNotify(e *env) *cobra.Command {
 	c := &cobra.Command{

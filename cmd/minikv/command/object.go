@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/internal/object"
 )
 
@@ -115,7 +115,7 @@ func conditions(ifMatch, ifNoneMatch string) http.Header {
 // unknown.
 func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, error) {
 	if name == "-" {
-		return objects.ReadStream(ctx, e.in), -1, nil
+		return objectcmd.ReadStream(ctx, e.in), -1, nil
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -127,13 +127,13 @@ func openInput(ctx context.Context, e *env, name string) (io.ReadCloser, int64, 
 	case st.IsDir():
 		err = usagef("%s is a directory", name)
 	case !st.Mode().IsRegular():
-		return fileInput{objects.ReadStream(ctx, f), f}, -1, nil
+		return fileInput{objectcmd.ReadStream(ctx, f), f}, -1, nil
 	}
 	if err != nil {
 		f.Close()
 		return nil, 0, err
 	}
-	body, size, err := objects.FixedLength(f)
+	body, size, err := objectcmd.FixedLength(f)
 	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 const (
@@ -104,7 +104,7 @@ func (e *env) readPasswordLines(prompts []string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the password from standard input: %w", err)
 	}
-	text := string(saved.Text(content))
+	text := string(textenc.Text(content))
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) != len(prompts) || len(content) > passwordInputMax {
 		return nil, usagef("standard input must have only one short line with the %s", strings.ToLower(strings.Join(prompts, ", and one with the ")))

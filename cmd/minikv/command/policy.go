@@ -11,15 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/facts"
-	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
+	"minikv/gateway/auth/condkeys"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/identity"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/saved"
+	"minikv/internal/policy"
+	"minikv/internal/textenc"
 )
 
 func newPolicy(e *env) *cobra.Command {
@@ -60,7 +60,7 @@ func newPolicyTest(e *env) *cobra.Command {
 		return nil
 	}
 	c.RunE = func(_ *cobra.Command, args []string) error {
-		has := new(facts.Simulation)
+		has := new(condkeys.Simulation)
 		r, err := policyRequest(has, *action, *on, *as, *owner, *with)
 		if err != nil {
 			return err
@@ -69,11 +69,11 @@ func newPolicyTest(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		d, err := documents.TypeOf("policy").Parse(text)
+		d, err := bucketconfig.TypeOf("policy").Parse(text)
 		if err != nil {
 			return usagef("%s: %s", args[0], s3.ErrorOf(err).Message)
 		}
-		parsed := d.(*documents.Policy)
+		parsed := d.(*bucketconfig.Policy)
 		if err := parsed.Suits(r.Bucket.Name); err != nil {
 			return usagef("%s: %s", args[0], s3.ErrorOf(err).Message)
 		}
@@ -94,10 +94,10 @@ func readPolicy(in io.Reader, name string) (text []byte, err error) {
 	} else if text, err = os.ReadFile(name); err != nil {
 		err = usageError{err}
 	}
-	return bytes.TrimLeft(saved.Text(text), " \t\r\n"), err
+	return bytes.TrimLeft(textenc.Text(text), " \t\r\n"), err
 }
 
-func policyRequest(simulation *facts.Simulation, action, on, as, ownerID string, with []string) (*iam.Request, error) {
+func policyRequest(simulation *condkeys.Simulation, action, on, as, ownerID string, with []string) (*iam.Request, error) {
 	if !policy.Known(action) {
 		return nil, usagef("--action is %q; allowed: an action of S3 as AWS writes it, such as s3:GetObject", action)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/gateway/identity"
 	"minikv/internal/object"
 )
@@ -62,13 +62,13 @@ func newPresign(e *env) *cobra.Command {
 }
 
 // linkAddress returns the S3 address that the user has named, or else asks the server.
-func linkAddress(ctx context.Context, cl *client.Client, named string) objects.Address {
+func linkAddress(ctx context.Context, cl *client.Client, named string) objectcmd.Address {
 	if named != "" {
-		return objects.Address{URL: named}
+		return objectcmd.Address{URL: named}
 	}
-	node, err := objects.AskNode(ctx, cl.Send, cl.Endpoint())
+	node, err := objectcmd.AskNode(ctx, cl.Send, cl.Endpoint())
 	if err != nil {
-		return objects.Address{} // the endpoint is wrong, which the request for the link reports
+		return objectcmd.Address{} // the endpoint is wrong, which the request for the link reports
 	}
 	return node.PublicS3(ctx)
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/transfer"
 	"minikv/gateway/origin"
 	"minikv/internal/ops"
@@ -115,7 +115,7 @@ func readThrough(ctx context.Context, e *env, conn *connection, from, to *transf
 // checkSameStore refuses a REST API that belongs to another store than the target, because that
 // store would get the origins and their objects.
 func checkSameStore(ctx context.Context, cl *client.Client, to *transfer.S3) error {
-	node, err := objects.AskNode(ctx, cl.Send, cl.Endpoint())
+	node, err := objectcmd.AskNode(ctx, cl.Send, cl.Endpoint())
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/layout"
 	"minikv/internal/ops"
+	"minikv/internal/storage/layout"
 	"minikv/internal/units"
 )
 

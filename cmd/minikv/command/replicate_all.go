@@ -17,7 +17,7 @@ import (
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // bucketCommand describes a subcommand of minikv replicate that takes either a bucket as its first
@@ -155,8 +155,8 @@ func retryWhileBusy(ctx context.Context, work func() error) error {
 		if !busy || time.Now().After(late) {
 			return err
 		}
-		pace.NoteRetry(ctx, err)
-		if pace.Sleep(ctx, 200*time.Millisecond) != nil {
+		throttle.NoteRetry(ctx, err)
+		if throttle.Sleep(ctx, 200*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/bulk"
 	"minikv/internal/ops"
+	"minikv/internal/ops/bulk"
 )
 
 // This file counts what the replicate commands would give up; see consent.

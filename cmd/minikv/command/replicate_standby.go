@@ -16,9 +16,9 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/certs"
+	"minikv/internal/client/s3client"
 	"minikv/internal/config"
 	"minikv/internal/ops"
-	"minikv/internal/s3client"
 )
 
 // standbyCommands returns the subcommands of minikv replicate that manage a primary bucket and its

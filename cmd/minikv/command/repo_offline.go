@@ -24,9 +24,9 @@ import (
 	"minikv/internal/node"
 	"minikv/internal/node/backups"
 	"minikv/internal/node/process"
-	"minikv/internal/pace"
-	"minikv/internal/repo"
-	"minikv/internal/scratch"
+	"minikv/internal/node/tempdir"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -77,7 +77,7 @@ func checkBackupFlag(flags *pflag.FlagSet) error {
 	return nil
 }
 
-func (r *repoFlags) open(ctx context.Context, e *env, flags *pflag.FlagSet) (*repo.Repository, *config.Config, error) {
+func (r *repoFlags) open(ctx context.Context, e *env, flags *pflag.FlagSet) (*backuprepo.Repository, *config.Config, error) {
 	cfg, err := r.settings(flags)
 	if err != nil {
 		return nil, nil, err
@@ -100,7 +100,7 @@ func (e repoError) Unwrap() error { return e.error }
 
 func asRepoError(err error) error {
 	switch {
-	case errs.Is(err, errs.NoSuchKey), errors.Is(err, repo.ErrNoRepository):
+	case errs.Is(err, errs.NoSuchKey), errors.Is(err, backuprepo.ErrNoRepository):
 		return repoError{err, ExitNotFound}
 	case errs.Is(err, errs.Unavailable):
 		return repoError{err, ExitUnavailable}
@@ -112,7 +112,7 @@ func asRepoError(err error) error {
 
 // runOnRepository makes c open a repository, and call run with it and the path of a scratch
 // directory. The repository may also be the command's argument.
-func runOnRepository(e *env, c *cobra.Command, run func(ctx context.Context, r *repo.Repository, cfg *config.Config, scratch string) error) {
+func runOnRepository(e *env, c *cobra.Command, run func(ctx context.Context, r *backuprepo.Repository, cfg *config.Config, scratch string) error) {
 	var where repoFlags
 	where.add(c)
 	c.Flags().BoolVar(&e.json, "json", false, "print JSON")
@@ -131,11 +131,11 @@ func runOnRepository(e *env, c *cobra.Command, run func(ctx context.Context, r *
 		ctx, stop := cancelOnHangup(cmd.Context())
 		defer stop()
 		signal.Ignore(syscall.SIGPIPE)
-		private, err := scratch.New(os.TempDir(), scratch.Repo)
+		private, err := tempdir.New(os.TempDir(), tempdir.Repo)
 		if err != nil {
-			return scratch.Explain(err)
+			return tempdir.Explain(err)
 		}
-		err = asRepoError(scratch.Explain(run(ctx, r, cfg, private.Content())))
+		err = asRepoError(tempdir.Explain(run(ctx, r, cfg, private.Content())))
 		removeErr := private.Remove()
 		return cmp.Or(err, removeErr)
 	}
@@ -152,7 +152,7 @@ func newRepoVerify(e *env) *cobra.Command {
 	o := backups.VerifyOptions{FS: vfs.OS()}
 	c.Flags().BoolVar(&o.Deep, "deep", false, "read all data, and check that each backup has all that its objects need")
 	c.Flags().StringVar(&o.Backup, "backup", "", "check only the backup with this ID")
-	runOnRepository(e, c, func(ctx context.Context, r *repo.Repository, _ *config.Config, scratch string) error {
+	runOnRepository(e, c, func(ctx context.Context, r *backuprepo.Repository, _ *config.Config, scratch string) error {
 		o.Scratch = scratch
 		result, err := verifyRepository(ctx, e, r, o)
 		if err != nil {
@@ -170,19 +170,19 @@ func newRepoVerify(e *env) *cobra.Command {
 }
 
 // verifyRepository calls backups.Verify, and shows its progress and findings.
-func verifyRepository(ctx context.Context, e *env, r *repo.Repository, o backups.VerifyOptions) (*backups.Verified, error) {
+func verifyRepository(ctx context.Context, e *env, r *backuprepo.Repository, o backups.VerifyOptions) (*backups.Verified, error) {
 	line := e.progress()
 	defer line.End()
 	var drawing sync.WaitGroup
 	defer drawing.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o.Started = func(c *repo.Checker, bytes int64) {
+	o.Started = func(c *backuprepo.Checker, bytes int64) {
 		if !o.Deep {
 			bytes = 0
 		}
 		drawing.Go(func() {
-			for pace.Sleep(ctx, 200*time.Millisecond) == nil {
+			for throttle.Sleep(ctx, 200*time.Millisecond) == nil {
 				line.Show(progress.State{What: "verifying", Done: c.BytesRead.Load(), Total: bytes})
 			}
 		})
@@ -240,7 +240,7 @@ func newRepoServe(e *env) *cobra.Command {
 	}
 	id := c.Flags().String("backup", "", backupFlagHelp)
 	port := c.Flags().Uint16("port", 0, "port on 127.0.0.1 (default: any free one)")
-	runOnRepository(e, c, func(ctx context.Context, r *repo.Repository, cfg *config.Config, scratch string) error {
+	runOnRepository(e, c, func(ctx context.Context, r *backuprepo.Repository, cfg *config.Config, scratch string) error {
 		process.LimitMemory(cfg.MemoryLimit, zap.NewNop())
 		m, err := backups.Select(ctx, r, *id)
 		if err != nil {

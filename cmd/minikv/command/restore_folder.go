@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"time"
 
-	minioenv "minikv/cmd/minikv/minio/env"
 	"minikv/coordinator"
-	"minikv/internal/miniofolder"
+	minioenv "minikv/internal/minio/minioenv"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
 )
 

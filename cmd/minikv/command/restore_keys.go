@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/pflag"
 
-	minioenv "minikv/cmd/minikv/minio/env"
 	"minikv/cmd/minikv/progress"
 	"minikv/coordinator"
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/internal/config"
-	"minikv/internal/miniofolder"
+	minioenv "minikv/internal/minio/minioenv"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
 	"minikv/internal/vfs"
@@ -47,7 +47,7 @@ type keyCheck struct {
 
 // reportMissing prints a warning if the key ring or the Vault keys of the backup with header h
 // cannot be unlocked here. It is called before anything is restored.
-func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Line, h backup.Header) error {
+func (o *keyCheck) reportMissing(ctx context.Context, e *env, line *progress.Line, h backupfile.Header) error {
 	var unusable error
 	if o.kmsKey, unusable = kmsKeyOfEnvironment(); unusable != nil {
 		if err := line.Print(e.err, "minikv: the restore ignores a KMS key that it cannot use: %s\n", unusable); err != nil {
@@ -162,9 +162,9 @@ func hasFile(fs vfs.FS, dir, name string) bool {
 // peekHeader returns the header of a backup and a reader for the whole backup, including the
 // header. If the header cannot be parsed, it returns an empty one and leaves the error to the
 // restore.
-func peekHeader(in io.Reader) (h backup.Header, whole io.Reader) {
+func peekHeader(in io.Reader) (h backupfile.Header, whole io.Reader) {
 	var read bytes.Buffer
-	if b, err := backup.NewReader(io.TeeReader(in, &read)); err == nil {
+	if b, err := backupfile.NewReader(io.TeeReader(in, &read)); err == nil {
 		h = b.Header
 	}
 	return h, io.MultiReader(&read, in)

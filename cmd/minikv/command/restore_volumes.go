@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/internal/node/datadir"
 	"minikv/volume/store"
 )
 
 // warnOfAbsentVolumes names the volumes of restored metadata that should be on the disks of dir,
 // but are not.
-func (t restoreTarget) warnOfAbsentVolumes(dir *datadir.Dir, volumes []backup.Volume) {
+func (t restoreTarget) warnOfAbsentVolumes(dir *datadir.Dir, volumes []backupfile.Volume) {
 	paths := []string{dir.Volume(1)}
 	if dir.Disks != nil {
 		for _, disk := range dir.Disks.InUse() {
@@ -42,12 +42,12 @@ func (t restoreTarget) warnOfAbsentVolumes(dir *datadir.Dir, volumes []backup.Vo
 
 // expectedVolumes leaves out the volumes that belong to other nodes than the one whose data
 // directory has the volumes found. A node of a cluster may have none.
-func expectedVolumes(all []backup.Volume, found map[string]bool, isNode bool) []backup.Volume {
+func expectedVolumes(all []backupfile.Volume, found map[string]bool, isNode bool) []backupfile.Volume {
 	node := ""
-	if i := slices.IndexFunc(all, func(v backup.Volume) bool { return found[v.ID] }); i >= 0 {
+	if i := slices.IndexFunc(all, func(v backupfile.Volume) bool { return found[v.ID] }); i >= 0 {
 		node = all[i].Node
 	} else if !isNode {
 		return all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(v backup.Volume) bool { return v.Node != node })
+	return slices.DeleteFunc(slices.Clone(all), func(v backupfile.Volume) bool { return v.Node != node })
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 const undeleteHelp = "While soft delete keeps the objects, minikv undelete brings them back."
@@ -29,11 +29,11 @@ func newRm(e *env) *cobra.Command {
 	incomplete := c.Flags().Bool("incomplete", false, "abort incomplete multipart uploads instead of deleting objects")
 	e.addYesFlag(c, "emptying a bucket or aborting uploads; also spelled --force")
 	acceptFlagSpelling(c, "force", "yes")
-	var filter objects.Filter
+	var filter objectcmd.Filter
 	addFilterFlags(c, &filter)
 	addVersionFlag(c)
 	paths := pathArgs(c, 1, math.MaxInt)
-	runStoreOn(e, c, &bulk.conn, func(ctx context.Context, store *objects.Store) error {
+	runStoreOn(e, c, &bulk.conn, func(ctx context.Context, store *objectcmd.Store) error {
 		if filter.IsSet() && !*recursive {
 			return usagef("--exclude and --include need --recursive")
 		}
@@ -43,7 +43,7 @@ func newRm(e *env) *cobra.Command {
 		if *incomplete && c.Flags().Changed("version-id") {
 			return usagef("an incomplete upload has no version; leave out --version-id")
 		}
-		return bulk.run(ctx, e, store, func(ctx context.Context, r *objects.Run) error {
+		return bulk.run(ctx, e, store, func(ctx context.Context, r *objectcmd.Run) error {
 			if *incomplete {
 				return r.AbortUnfinished(ctx, *paths, *recursive, filter)
 			}

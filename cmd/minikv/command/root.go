@@ -28,9 +28,9 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/buildinfo"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/pace"
-	"minikv/internal/s3client"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -131,7 +131,7 @@ func Run(ctx context.Context, m Machine, args []string) int {
 	root.SetIn(e.in)
 	root.SetOut(e.out)
 	root.SetErr(e.err)
-	err := root.ExecuteContext(pace.WithRetryNotice(ctx, e.noteRetry))
+	err := root.ExecuteContext(throttle.WithRetryNotice(ctx, e.noteRetry))
 	switch {
 	case errors.As(err, new(commandExit)):
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/throwaway"
+	"minikv/cmd/minikv/runcmd"
 	"minikv/internal/config"
 )
 
@@ -40,13 +40,13 @@ func newRun(e *env) *cobra.Command {
 	}
 	f := c.Flags()
 	f.SetInterspersed(false) // flags after the command's name are its own
-	o := throwaway.Options{Flags: f, Log: e.err}
+	o := runcmd.Options{Flags: f, Log: e.err}
 	buckets := f.StringArray("bucket", nil, "bucket to create, as NAME, or as NAME=DIR to fill it with the files of a directory; "+
 		"NAME may end with options such as :versioned or :download; may be repeated")
 	f.StringVar(&o.AccessKey, "access-key", "", "root access key of the store (default: random)")
 	f.StringVar(&o.SecretKey, "secret-key", "", "root secret key of the store; other local users can see flags (default: random)")
 	f.BoolVar(&e.json, "json", false, "without a command, print the variables as one line of JSON")
-	throwaway.AddFlags(f)
+	runcmd.AddFlags(f)
 	typeFlags(c, "address", "s3", "rest")
 	typeFlags(c, "path", "setup")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -62,7 +62,7 @@ func newRun(e *env) *cobra.Command {
 			return usagef("--%w", err)
 		}
 		for _, text := range *buckets {
-			b, err := throwaway.ParseBucket(text)
+			b, err := runcmd.ParseBucket(text)
 			if err != nil {
 				return usagef("--bucket %q: %w", text, err)
 			}
@@ -76,9 +76,9 @@ func newRun(e *env) *cobra.Command {
 	return c
 }
 
-func openThrowaway(ctx context.Context, o throwaway.Options) (*throwaway.Store, error) {
-	store, err := throwaway.Open(ctx, o)
-	if errors.As(err, new(throwaway.OptionError)) {
+func openThrowaway(ctx context.Context, o runcmd.Options) (*runcmd.Store, error) {
+	store, err := runcmd.Open(ctx, o)
+	if errors.As(err, new(runcmd.OptionError)) {
 		return nil, usageError{err}
 	}
 	if err != nil && ctx.Err() != nil {
@@ -88,8 +88,8 @@ func openThrowaway(ctx context.Context, o throwaway.Options) (*throwaway.Store, 
 }
 
 // serveThrowaway runs a store until a signal arrives.
-func serveThrowaway(ctx context.Context, e *env, o throwaway.Options) (err error) {
-	ctx, stop := signal.NotifyContext(ctx, throwaway.Signals()...)
+func serveThrowaway(ctx context.Context, e *env, o runcmd.Options) (err error) {
+	ctx, stop := signal.NotifyContext(ctx, runcmd.Signals()...)
 	defer stop()
 	store, err := openThrowaway(ctx, o)
 	if err != nil {
@@ -109,23 +109,23 @@ func serveThrowaway(ctx context.Context, e *env, o throwaway.Options) (err error
 
 // runWithThrowaway runs a store until a command ends. A signal does not stop the store, because the
 // command may need it to clean up.
-func runWithThrowaway(ctx context.Context, e *env, o throwaway.Options, args []string) error {
+func runWithThrowaway(ctx context.Context, e *env, o runcmd.Options, args []string) error {
 	if _, err := exec.LookPath(args[0]); err != nil {
 		return notStarted{err}
 	}
-	signals := make(chan os.Signal, len(throwaway.Signals()))
-	signal.Notify(signals, throwaway.Signals()...)
+	signals := make(chan os.Signal, len(runcmd.Signals()))
+	signal.Notify(signals, runcmd.Signals()...)
 	defer signal.Stop(signals)
-	starting, stop := signal.NotifyContext(ctx, throwaway.Signals()...)
+	starting, stop := signal.NotifyContext(ctx, runcmd.Signals()...)
 	store, err := openThrowaway(starting, o)
 	stop()
 	if err != nil && len(signals) > 0 {
-		return commandExit(throwaway.SignalCode(<-signals))
+		return commandExit(runcmd.SignalCode(<-signals))
 	}
 	if err != nil {
 		return err
 	}
-	if names := throwaway.DroppedSettings(); len(names) > 0 {
+	if names := runcmd.DroppedSettings(); len(names) > 0 {
 		fmt.Fprintf(e.err, "minikv: note: the command does not inherit %s; to pass a variable on, begin the command with env NAME=VALUE\n",
 			strings.Join(names, ", "))
 	}

@@ -14,14 +14,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/transfer"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/s3client"
 )
 
 // s3Port is the default port of the S3 API (the setting s3).
-const s3Port = objects.S3Port
+const s3Port = objectcmd.S3Port
 
 // describeS3Endpoint changes the help of --endpoint for a command that connects to the S3 API
 // instead of the REST API.
@@ -45,7 +45,7 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	defer web.CloseIdleConnections()
 	endpoint := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"))
 	if endpoint == "" {
-		node, err := objects.AskNode(ctx, web.Do, cmp.Or(configuredREST(file), endpointDefault))
+		node, err := objectcmd.AskNode(ctx, web.Do, cmp.Or(configuredREST(file), endpointDefault))
 		if err != nil {
 			return nil, usageError{err}
 		}
@@ -59,7 +59,7 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	}
 	keys := transfer.Keys{AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, SessionToken: cfg.SessionToken}
 	if keys.AccessKey == "" {
-		keys = objects.DevKeys(ctx, web.Do, endpoint)
+		keys = objectcmd.DevKeys(ctx, web.Do, endpoint)
 	}
 	return openS3(ctx, endpoint, keys.Provider(), cfg.CACert, parallel)
 }
@@ -68,7 +68,7 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 func newProbeClient(trust *tls.Config) *http.Client { return s3client.NewHTTP(trust, 1) }
 
 // s3OrDefault returns the URL of a node's S3 API, for the commands that may assume s3Port.
-func (e *env) s3OrDefault(ctx context.Context, node *objects.Node) (string, error) {
+func (e *env) s3OrDefault(ctx context.Context, node *objectcmd.Node) (string, error) {
 	address, err := node.S3OrDefault(ctx)
 	if err != nil {
 		return "", &client.Error{Status: http.StatusServiceUnavailable, Message: errs.Plain(err)}
@@ -77,7 +77,7 @@ func (e *env) s3OrDefault(ctx context.Context, node *objects.Node) (string, erro
 	return address.URL, nil
 }
 
-func (e *env) warnOfGuess(address objects.Address) {
+func (e *env) warnOfGuess(address objectcmd.Address) {
 	if address.Warning != "" {
 		fmt.Fprintln(e.err, "minikv: warning:", address.Warning)
 	}
@@ -85,7 +85,7 @@ func (e *env) warnOfGuess(address objects.Address) {
 
 // openStore connects to this store for the commands of package objects. Unless the user names the
 // S3 API, it is that of the node which all other commands use.
-func (c *connection) openStore(ctx context.Context) (*objects.Store, error) {
+func (c *connection) openStore(ctx context.Context) (*objectcmd.Store, error) {
 	file, err := c.readConfig()
 	if err != nil {
 		return nil, usageError{err}
@@ -99,9 +99,9 @@ func (c *connection) openStore(ctx context.Context) (*objects.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	var send s3client.HTTP = s3client.NewHTTP(trust, max(objects.Parallel, c.transfers.parallel)).Do
+	var send s3client.HTTP = s3client.NewHTTP(trust, max(objectcmd.Parallel, c.transfers.parallel)).Do
 	if named == "" {
-		node, err := objects.AskNode(ctx, send, cfg.Endpoint)
+		node, err := objectcmd.AskNode(ctx, send, cfg.Endpoint)
 		if err != nil {
 			return nil, usageError{err}
 		}
@@ -110,10 +110,10 @@ func (c *connection) openStore(ctx context.Context) (*objects.Store, error) {
 		}
 	}
 	if limit := c.transfers.bandwidth; limit != nil {
-		send = objects.LimitBandwidth(send, limit)
+		send = objectcmd.LimitBandwidth(send, limit)
 	}
 	credentials := s3client.Static(cfg.AccessKey, cfg.SecretKey, cfg.SessionToken)
-	return objects.Connect(ctx, s3client.Config{URL: named, HTTP: send, Credentials: credentials})
+	return objectcmd.Connect(ctx, s3client.Config{URL: named, HTTP: send, Credentials: credentials})
 }
 
 // trusting returns the TLS configuration that also trusts a CA file, or nil if there is no file.

@@ -10,22 +10,22 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/cmd/minikv/transfer"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/s3client"
 )
 
 const partialHelp = "Whatever fails or is skipped is named on standard error, and the command continues. It then " +
 	"exits with 8, or with the code of the first failure if nothing succeeded."
 
 // runStore adds the connection flags to c, and makes it call do with the store's S3 API.
-func runStore(e *env, c *cobra.Command, do func(context.Context, *objects.Store) error) {
+func runStore(e *env, c *cobra.Command, do func(context.Context, *objectcmd.Store) error) {
 	runStoreOn(e, c, new(connection), do)
 }
 
-func runStoreOn(e *env, c *cobra.Command, conn *connection, do func(context.Context, *objects.Store) error) {
+func runStoreOn(e *env, c *cobra.Command, conn *connection, do func(context.Context, *objectcmd.Store) error) {
 	conn.add(c, e)
 	c.Flag("endpoint").Usage = "URL of the S3 API (MINIKV_S3_ENDPOINT) or of the REST API (MINIKV_ENDPOINT) (default " + endpointDefault + ")"
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -48,11 +48,11 @@ func (e objectError) Unwrap() error { return e.error }
 
 // ExitCode returns the exit code for the error, or 0 if the general rules decide it.
 func (e objectError) ExitCode() (int, exitRank) {
-	incomplete, _ := errors.AsType[objects.Incomplete](e)
+	incomplete, _ := errors.AsType[objectcmd.Incomplete](e)
 	switch {
 	case incomplete.Done+incomplete.Untouched > 0:
 		return ExitDegraded, rankObject
-	case errors.As(e, new(objects.UsageError)), errors.As(e, new(usageError)), errors.Is(e, s3client.ErrURL):
+	case errors.As(e, new(objectcmd.UsageError)), errors.As(e, new(usageError)), errors.Is(e, s3client.ErrURL):
 		return ExitUsage, rankObject
 	case errors.Is(e, fs.ErrNotExist):
 		return ExitNotFound, rankObject
@@ -65,7 +65,7 @@ func (e objectError) ExitCode() (int, exitRank) {
 }
 
 // about puts a path before an error. It returns nil if err is nil.
-func about(p objects.Path, err error) error {
+func about(p objectcmd.Path, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -73,18 +73,18 @@ func about(p objects.Path, err error) error {
 }
 
 // remotePath parses BUCKET[/KEY] or its S3 URI. The bucket may be the alias of a past moment.
-func remotePath(arg string) (objects.Path, error) {
+func remotePath(arg string) (objectcmd.Path, error) {
 	bucket, key := object.SplitPath(arg)
 	if _, err := object.ParseBucket(object.BucketOf(bucket)); err != nil {
-		return objects.Path{}, usagef("%q is not BUCKET or BUCKET/KEY: %s", arg, errs.Message(err))
+		return objectcmd.Path{}, usagef("%q is not BUCKET or BUCKET/KEY: %s", arg, errs.Message(err))
 	}
-	return objects.Path{Bucket: bucket, Key: key}, nil
+	return objectcmd.Path{Bucket: bucket, Key: key}, nil
 }
 
 // pathArgs makes c parse its arguments into the returned slice. If c has the flag --version-id, it
 // applies to the only argument.
-func pathArgs(c *cobra.Command, least, most int) *[]objects.Path {
-	paths := new([]objects.Path)
+func pathArgs(c *cobra.Command, least, most int) *[]objectcmd.Path {
+	paths := new([]objectcmd.Path)
 	c.Args = func(c *cobra.Command, args []string) (err error) {
 		if err := argsOf(least, most)(c, args); err != nil {
 			return err
@@ -97,8 +97,8 @@ func pathArgs(c *cobra.Command, least, most int) *[]objects.Path {
 	return paths
 }
 
-func parsePaths(args []string, parse func(string) (objects.Path, error)) (paths []objects.Path, err error) {
-	paths = make([]objects.Path, len(args))
+func parsePaths(args []string, parse func(string) (objectcmd.Path, error)) (paths []objectcmd.Path, err error) {
+	paths = make([]objectcmd.Path, len(args))
 	for i := 0; i < len(args) && err == nil; i++ {
 		paths[i], err = parse(args[i])
 	}
@@ -110,7 +110,7 @@ func addVersionFlag(c *cobra.Command) {
 }
 
 // applyVersion sets the version of the only path to the value of --version-id, if that is given.
-func applyVersion(c *cobra.Command, paths []objects.Path) error {
+func applyVersion(c *cobra.Command, paths []objectcmd.Path) error {
 	f := c.Flag("version-id")
 	if f == nil || !f.Changed {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 const filterHelp = "As in aws s3, --exclude and --include match the whole name inside the folder, * also matches " +
@@ -14,7 +14,7 @@ const filterHelp = "As in aws s3, --exclude and --include match the whole name i
 
 // patternFlag is --exclude or --include. Both add to one filter, because their order matters.
 type patternFlag struct {
-	filter  *objects.Filter
+	filter  *objectcmd.Filter
 	include bool
 }
 
@@ -22,7 +22,7 @@ func (patternFlag) String() string             { return "" }
 func (patternFlag) Type() string               { return "pattern" }
 func (f patternFlag) Set(pattern string) error { return f.filter.Add(pattern, f.include) }
 
-func addFilterFlags(c *cobra.Command, filter *objects.Filter) {
+func addFilterFlags(c *cobra.Command, filter *objectcmd.Filter) {
 	c.Flags().Var(patternFlag{filter, false}, "exclude", "leave out the names and folders that match, such as .git or '*.tmp'; may be repeated")
 	c.Flags().Var(patternFlag{filter, true}, "include", "take the names that match despite an earlier --exclude; may be repeated")
 }

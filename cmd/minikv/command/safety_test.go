@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/cmd/minikv/internal/emptyflags"
+	"minikv/cmd/minikv/emptyflags"
 )
 
 // widensIfEmpty has the flags with a text that are not in harmlessIfEmpty.

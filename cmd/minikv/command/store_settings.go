@@ -8,8 +8,8 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/errs"
+	"minikv/internal/meta/storesettings"
 	"minikv/internal/ops"
-	"minikv/internal/storesettings"
 	"minikv/internal/units"
 )
 

@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 func newSync(e *env) *cobra.Command {
@@ -18,7 +18,7 @@ func newSync(e *env) *cobra.Command {
 			filterHelp + "\n\n" + partialHelp,
 		Example: "  minikv sync pictures s3://photos/2026 --exclude '*.tmp'\n  minikv sync s3://photos/2026 pictures --delete --dry-run",
 	}
-	job := &objects.Copy{Mode: objects.Sync, Recursive: true}
+	job := &objectcmd.Copy{Mode: objectcmd.Sync, Recursive: true}
 	c.Flags().BoolVar(&job.Delete, "delete", false, "delete the files or objects that are only in the target")
 	c.Flags().BoolVar(&job.Checksum, "checksum", false, "read all files of equal size, even those that an earlier run has found equal")
 	bulk := &bulkCommand{doing: "copying", done: "copied"}

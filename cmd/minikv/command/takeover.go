@@ -11,8 +11,9 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/transfer"
 	"minikv/gateway"
+	"minikv/gateway/takeover"
 	"minikv/internal/certs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
@@ -23,7 +24,7 @@ type MinIOServer struct {
 	Drives  []string // nil if there is nothing to take over
 	Secrets miniofolder.Secrets
 
-	ShareElsewhere float64 // see gateway.MinIOFolder
+	ShareElsewhere float64 // see takeover.Folder
 	CreatesRingKey bool    // see node.MinIOKey
 	LacksKMSKey    bool    // see node.MinIOKey.IsMissing
 
@@ -48,7 +49,7 @@ func (s MinIOServer) takeover() *node.MinIO {
 		return nil
 	}
 	return &node.MinIO{
-		Folder: gateway.MinIOFolder{
+		Folder: takeover.Folder{
 			Open:    func() (*miniofolder.Deployment, error) { return miniofolder.Open(s.Drives, s.Secrets) },
 			Prepare: transfer.PrepareTakeover(s.Secrets.RootUser),
 

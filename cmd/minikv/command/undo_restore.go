@@ -16,7 +16,7 @@ import (
 	"minikv/gateway/identity"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -261,7 +261,7 @@ func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.Restore
 		q.IDs = append(q.IDs, job.ID)
 	}
 	for lastResponse := time.Now(); slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.State == "running" }); {
-		if err := pace.Sleep(ctx, restoreEvery); err != nil {
+		if err := throttle.Sleep(ctx, restoreEvery); err != nil {
 			return err
 		}
 		now, err := ops.Call(ctx, cl, ops.UndoJobs, q, nil)
@@ -269,7 +269,7 @@ func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.Restore
 			return fmt.Errorf("%s: %w", e.interrupted, err)
 		}
 		if err != nil {
-			pace.NoteRetry(ctx, err)
+			throttle.NoteRetry(ctx, err)
 			continue
 		}
 		var examined, changed uint64

@@ -17,7 +17,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/gateway/identity"
 	"minikv/gateway/kms"
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // grant is the access to one bucket or folder.

@@ -9,7 +9,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -44,9 +44,9 @@ func awaitMoves(ctx context.Context, e *env, cl *client.Client, what string) err
 		case ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(lastResponse) > unavailableMax:
 			return err
 		default:
-			pace.NoteRetry(ctx, err)
+			throttle.NoteRetry(ctx, err)
 		}
-		if err := pace.Sleep(ctx, waitEvery); err != nil {
+		if err := throttle.Sleep(ctx, waitEvery); err != nil {
 			return err
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/changestream"
-	"minikv/internal/pace"
+	"minikv/gateway/events/changestream"
+	"minikv/internal/throttle"
 )
 
 // reconnectBackoff sets the pauses before minikv watch reconnects.
-var reconnectBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
+var reconnectBackoff = throttle.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
 
 func newWatch(e *env) *cobra.Command {
 	c := &cobra.Command{
@@ -85,7 +85,7 @@ func (w *watcher) run(ctx context.Context, cl *client.Client, query url.Values) 
 			fmt.Fprintf(w.e.err, "minikv: the watch was interrupted, connecting again: %s\n", printable(err.Error()))
 		}
 		w.pause = reconnectBackoff.Next(w.pause)
-		_ = pace.Sleep(ctx, w.pause) // the next iteration checks ctx
+		_ = throttle.Sleep(ctx, w.pause) // the next iteration checks ctx
 	}
 }
 

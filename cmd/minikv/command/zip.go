@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/internal/bulk"
 	"minikv/internal/object"
+	"minikv/internal/ops/bulk"
 )
 
 func newZip(e *env) *cobra.Command {

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Config configures a check.
@@ -236,14 +236,14 @@ func (c *cas) remove(ctx context.Context) (string, error) {
 // read gets the test key, and retries until the response is a success or 404. It begins at the
 // endpoint with the index from, and advances by step for each retry.
 func (c *cas) read(ctx context.Context, from, step int) (a response) {
-	backoff := pace.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+	backoff := throttle.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for i := range readsMax {
 		a = c.serverAt(from+i*step).do(ctx, http.MethodGet, c.key, nil)
 		notFound := a.err == nil && a.status == http.StatusNotFound
 		if a.ok() || notFound || ctx.Err() != nil {
 			break
 		}
-		pace.NoteRetry(ctx, cmp.Or(a.err, fmt.Errorf("the server responded with %d %s", a.status, a.code)))
+		throttle.NoteRetry(ctx, cmp.Or(a.err, fmt.Errorf("the server responded with %d %s", a.status, a.code)))
 		_ = backoff.Wait(ctx, i+1) // the next iteration checks ctx
 	}
 	return a

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"time"
 
-	"minikv/internal/httpclient"
-	"minikv/internal/s3client"
+	"minikv/internal/client/httpclient"
+	"minikv/internal/client/s3client"
 )
 
 // responseMax is the maximum number of bytes that are read of a response body.

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/units"
 )
 
@@ -25,7 +25,7 @@ const readyPollInterval = 20 * time.Millisecond
 // on its release.
 func (p *plan) announce(ctx context.Context, log *zap.Logger) {
 	for !p.isReady(ctx) {
-		if pace.Sleep(ctx, readyPollInterval) != nil {
+		if throttle.Sleep(ctx, readyPollInterval) != nil {
 			return
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 	"minikv/internal/node/datadir"
 	"minikv/internal/object"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 )
 
@@ -143,7 +143,7 @@ func (p *plan) newBucketDirs() (names []string) {
 // watchMinIODrive is like watchBucketDirs, but leaves the directories in place. It ignores those
 // that MinIO has created or filled.
 func (p *plan) watchMinIODrive(ctx context.Context) {
-	for pace.Sleep(ctx, bucketDirPollInterval) == nil {
+	for throttle.Sleep(ctx, bucketDirPollInterval) == nil {
 		for _, name := range p.newBucketDirs() {
 			drive := p.takeover.drives[0]
 			within, err := os.ReadDir(filepath.Join(drive, name))
@@ -164,7 +164,7 @@ func (p *plan) watchBucketDirs(ctx context.Context, log *zap.Logger) {
 	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) {
 		return
 	}
-	for unsaved := true; ctx.Err() == nil; _ = pace.Sleep(ctx, bucketDirPollInterval) {
+	for unsaved := true; ctx.Err() == nil; _ = throttle.Sleep(ctx, bucketDirPollInterval) {
 		if p.makeRequestedBuckets(ctx, log) || unsaved {
 			unsaved = p.writeBucketDirs() != nil // The disk may be full.
 		}

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/certs"
 	"minikv/internal/errs"
+	"minikv/internal/minio/minioenv"
 )
 
 // setTLS enables TLS if there is a certificate in one of the places where MinIO looks for it.
@@ -25,7 +25,7 @@ func (p *plan) setTLS(named, configDir string) (err error) {
 		p.caDir = p.certsDir
 	}
 	if p.certs != "" {
-		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, env.CertFile), filepath.Join(p.certs, env.KeyFile)
+		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, minioenv.CertFile), filepath.Join(p.certs, minioenv.KeyFile)
 		p.addCertificatesOfSubdirectories()
 	} else if strings.HasPrefix(p.setup.Drives[0], "https://") {
 		p.note("the drives have https URLs, but there is no certificate; like MinIO, the server uses plain HTTP")
@@ -42,7 +42,7 @@ func (p *plan) addCertificatesOfSubdirectories() {
 	}
 	for _, e := range entries {
 		dir := filepath.Join(p.certs, e.Name())
-		files := certs.Files{Cert: filepath.Join(dir, env.CertFile), Key: filepath.Join(dir, env.KeyFile)}
+		files := certs.Files{Cert: filepath.Join(dir, minioenv.CertFile), Key: filepath.Join(dir, minioenv.KeyFile)}
 		ofKubernetes := strings.HasPrefix(e.Name(), "..") // the targets of the links in a mounted secret
 		if e.Name() == "CAs" || ofKubernetes || (!exists(files.Cert) && !exists(files.Key)) {
 			continue

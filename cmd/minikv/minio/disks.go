@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"minikv/internal/config"
-	"minikv/internal/disks"
 	"minikv/internal/node/datadir"
+	"minikv/internal/node/disks"
 	"minikv/internal/vfs"
 )
 

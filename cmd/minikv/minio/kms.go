@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"minikv/cmd/minikv/command"
-	"minikv/cmd/minikv/minio/env"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/minioenv"
+	"minikv/internal/minio/miniofolder"
 )
 
 var (
@@ -26,7 +26,7 @@ var (
 
 // kmsPlan says what locks the key ring.
 type kmsPlan struct {
-	key     string   // the value of env.KMSKey, or ""
+	key     string   // the value of minioenv.KMSKey, or ""
 	only    bool     // whether the store must not create ring.key
 	marks   bool     // whether the store gets command.KMSFile
 	missing bool     // whether it has that file, but no key
@@ -74,7 +74,7 @@ func (p *plan) checkOtherKMS(isNew bool) error {
 		}
 		if isNew && slices.Contains(externalKMS, name) {
 			return usagef("%s: minikv cannot use this key server, and would keep its key beside the data. "+
-				"Set %s, or remove the variable to accept that", name, env.KMSKey)
+				"Set %s, or remove the variable to accept that", name, minioenv.KMSKey)
 		}
 		ignored = append(ignored, name)
 	}
@@ -86,7 +86,7 @@ func (p *plan) checkOtherKMS(isNew bool) error {
 
 func (p *plan) noteUnprotected(ignored string) {
 	p.kms.notes = append(p.kms.notes, fmt.Sprintf("the store ignores %s, and relies on ring.key, with which the volume alone decrypts it. "+
-		"To protect it, restart with a valid %s, and see minikv status", ignored, env.KMSKey))
+		"To protect it, restart with a valid %s, and see minikv status", ignored, minioenv.KMSKey))
 }
 
 // storeHas reports whether any data directory has an entry of that name.

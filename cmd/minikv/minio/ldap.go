@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/ldap"
+	"minikv/internal/client/ldap"
 )
 
 const ldapPrefix = "MINIO_IDENTITY_LDAP_"

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"time"
 
-	"minikv/internal/httpclient"
+	"minikv/internal/client/httpclient"
+	"minikv/internal/client/s3client"
 	"minikv/internal/node/datadir"
-	"minikv/internal/s3client"
 )
 
 // makeBucket creates a bucket with an ordinary S3 request to this process's server. It reports

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/minio/env"
+	"minikv/internal/minio/minioenv"
 	"minikv/internal/node/datadir"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
@@ -27,7 +27,7 @@ func (p *plan) claimBesideOtherFiles(entries []os.DirEntry) error {
 	var allowed, others []string
 	for _, e := range entries {
 		name := e.Name()
-		if datadir.Reserved(name) || name == env.RulesFile || name == bucketDirsFile {
+		if datadir.Reserved(name) || name == minioenv.RulesFile || name == bucketDirsFile {
 			continue // Claim refuses it.
 		}
 		allowed = append(allowed, name)

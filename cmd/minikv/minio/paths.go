@@ -6,7 +6,7 @@ import (
 	"slices"
 	"syscall"
 
-	"minikv/internal/disks"
+	"minikv/internal/node/disks"
 )
 
 // resolveDataDirs interprets the drives of "minio server". It returns the first data directory,

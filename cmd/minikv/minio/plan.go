@@ -12,17 +12,17 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"minikv/cmd/minikv/minio/env"
 	"minikv/gateway"
 	"minikv/internal/certs"
 	"minikv/internal/config"
+	"minikv/internal/minio/minioenv"
 )
 
 // plan is the minikv configuration that corresponds to the command line and the environment of a
 // MinIO server.
 type plan struct {
-	setup    *env.Setup
-	vars     env.Vars          // those of setup
+	setup    *minioenv.Setup
+	vars     minioenv.Vars     // those of setup
 	data     string            // the first data directory
 	disks    []string          // all data directories, if more than one is used
 	certs    string            // directory of the TLS certificate; empty without TLS
@@ -74,7 +74,7 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 
 // newPlan builds a plan from the arguments of the minio command and from the environment.
 func newPlan(args, environ []string) (*plan, error) {
-	vars, err := env.Read(environ)
+	vars, err := minioenv.Read(environ)
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -127,7 +127,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	if *asJSON {
 		p.settings["MINIKV_LOG_FORMAT"] = "json"
 	}
-	launch := env.Launch{Paths: paths, ConfigFile: *configFile, ConfigDir: *configDir, Stores: p.namedStores(nil)}
+	launch := minioenv.Launch{Paths: paths, ConfigFile: *configFile, ConfigDir: *configDir, Stores: p.namedStores(nil)}
 	if err := p.readSources(launch); err != nil {
 		return nil, usageError{err}
 	}
@@ -163,7 +163,7 @@ func newPlan(args, environ []string) (*plan, error) {
 }
 
 // readSources adds MinIO's files to the variables.
-func (p *plan) readSources(l env.Launch) (err error) {
+func (p *plan) readSources(l minioenv.Launch) (err error) {
 	if p.setup, err = p.vars.Resolve(l); err != nil {
 		return err
 	}

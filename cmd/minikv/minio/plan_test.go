@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/cmd/minikv/minio/env"
+	"minikv/internal/minio/minioenv"
 )
 
 func TestExpand(t *testing.T) {
@@ -16,7 +16,7 @@ func TestExpand(t *testing.T) {
 		"/data": "/data", "/data{1...4}": "/data1 /data2 /data3 /data4", "/d{08...10}": "/d08 /d09 /d10", "/{a...c}": "/a /b /c",
 		"/{1..2}/x{1...2}": "/1/x1 /1/x2 /2/x1 /2/x2", "/{4...1}": "/{4...1}", "/{x}": "/{x}",
 	} {
-		require.Equal(t, want, strings.Join(env.Expand(arg), " "), arg)
+		require.Equal(t, want, strings.Join(minioenv.Expand(arg), " "), arg)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"minikv/cmd/minikv/command"
-	"minikv/cmd/minikv/minio/env"
+	"minikv/internal/minio/minioenv"
 	"minikv/internal/units"
 	"minikv/internal/vfs"
 )
@@ -91,7 +91,7 @@ func (p *plan) recordRules() error {
 			return err
 		}
 	}
-	return p.markStore(env.RulesFile)
+	return p.markStore(minioenv.RulesFile)
 }
 
 // markStore creates an empty file on each disk. One is enough, because the others may have failed.

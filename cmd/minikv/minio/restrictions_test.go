@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/cmd/minikv/minio/env"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/minioenv"
+	"minikv/internal/testutil/foldertest"
 )
 
 const annIsRoot = "MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=long-secret "
@@ -111,7 +111,7 @@ func TestAnOldStoreKeepsItsDirectoryAndRootOrIsRefused(t *testing.T) {
 		p, err := newPlan(strings.Fields("server old "+c.flags), strings.Fields(c.env))
 		if c.named != "" {
 			require.ErrorContains(t, err, c.named)
-			require.ErrorContains(t, err, "old/"+env.RulesFile)
+			require.ErrorContains(t, err, "old/"+minioenv.RulesFile)
 			continue
 		}
 		require.NoError(t, err, c)
@@ -147,12 +147,12 @@ func TestBrokenFilesNeverGiveTheDefaultCredentials(t *testing.T) {
 
 func TestAddressesAndCertificatesOfTheConfigFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	writeFile(t, "tls/"+env.CertFile, "")
-	writeFile(t, "tls/"+env.KeyFile, "")
+	writeFile(t, "tls/"+minioenv.CertFile, "")
+	writeFile(t, "tls/"+minioenv.KeyFile, "")
 	writeFile(t, "yaml", "address: 127.0.0.1:1\nconsole-address: 127.0.0.1:2\ncerts-dir: tls\n")
 	const args = "server d --config yaml --address :3 --console-address :4 --certs-dir none"
 	require.Subset(t, mustPlan(t, args, "").settings, map[string]string{
-		"MINIKV_S3": "127.0.0.1:1", "MINIKV_CONSOLE_ADDRESS": "127.0.0.1:2", "MINIKV_TLS_CERT": "tls/" + env.CertFile,
+		"MINIKV_S3": "127.0.0.1:1", "MINIKV_CONSOLE_ADDRESS": "127.0.0.1:2", "MINIKV_TLS_CERT": "tls/" + minioenv.CertFile,
 	})
 
 	writeLegacyStore(t, "d")

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"path/filepath"
 
-	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/config"
+	"minikv/internal/minio/minioenv"
 )
 
 const (
@@ -56,10 +56,10 @@ func (p *plan) setRootCredentials() error {
 // findRoot takes root's credentials from the variables, minikv's configuration file or MinIO's
 // files. The default credentials apply only if the user has made no attempt to set others. Errors
 // name the variable that the user set.
-func (p *plan) findRoot() (env.Pair, error) {
+func (p *plan) findRoot() (minioenv.Pair, error) {
 	root := p.setup.Root
 	attempts := maps.Clone(p.setup.Vars)
-	for name, c := range map[string]*env.Credential{rootUser: &root.User, rootPassword: &root.Password} {
+	for name, c := range map[string]*minioenv.Credential{rootUser: &root.User, rootPassword: &root.Password} {
 		value, inFile := p.file[name]
 		if !inFile || c.Value != "" {
 			continue
@@ -67,7 +67,7 @@ func (p *plan) findRoot() (env.Pair, error) {
 		if value == "" {
 			attempts[name] = ""
 		}
-		*c, p.fromFile[name] = env.Credential{Value: value, Source: name}, true
+		*c, p.fromFile[name] = minioenv.Credential{Value: value, Source: name}, true
 	}
 	if root.IsEmpty() && len(p.fromFile) == 0 {
 		if p.setup.MinIOErr != nil {

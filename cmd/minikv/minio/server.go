@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/cmd/minikv/command"
-	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
+	"minikv/internal/minio/minioenv"
 	"minikv/internal/telemetry"
 )
 
@@ -33,7 +33,7 @@ func help(fs *pflag.FlagSet) error {
 func serve(args []string) int {
 	if len(args) == 1 && (args[0] == "--version" || args[0] == "-v" || args[0] == "version") {
 		fmt.Println("minio version", buildinfo.String())
-		fmt.Println("compatible with minio version", env.MinIORelease)
+		fmt.Println("compatible with minio version", minioenv.MinIORelease)
 		return command.ExitOK
 	}
 	p, err := preparedPlan(args)
@@ -51,7 +51,7 @@ func serve(args []string) int {
 		if p.fromFile[name] {
 			continue
 		}
-		if own := p.vars[name]; own != "" && env.Own(name) { // An explicit MINIKV_ variable takes precedence.
+		if own := p.vars[name]; own != "" && minioenv.Own(name) { // An explicit MINIKV_ variable takes precedence.
 			p.settings[name], value = own, own
 		}
 		if err := os.Setenv(name, value); err != nil {

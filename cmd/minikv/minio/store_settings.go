@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"minikv/internal/storesettings"
+	"minikv/internal/meta/storesettings"
 )
 
 const (

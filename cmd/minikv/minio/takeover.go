@@ -10,15 +10,15 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/minio/env"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/minioenv"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/vfs"
 )
 
 const (
 	// minioSystemDir is the subdirectory that every drive of MinIO has.
 	minioSystemDir = ".minio.sys"
-	storeDir       = env.StoreDir
+	storeDir       = minioenv.StoreDir
 	// elsewhereFile is the only file in the storeDir of a drive that does not hold the store. If the
 	// store gets lost or is no longer named, it prevents a second takeover, which would look complete.
 	elsewhereFile = "STORE-IS-ON-ANOTHER-DRIVE"

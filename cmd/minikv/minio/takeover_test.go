@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/cmd/minikv/minio/env"
-	"minikv/internal/miniofolder/foldertest"
+	"minikv/internal/minio/minioenv"
+	"minikv/internal/testutil/foldertest"
 )
 
 func TestPlaceOfTheStoreOnMinIOsDrives(t *testing.T) {
@@ -38,11 +38,11 @@ func TestPlaceOfTheStoreOnMinIOsDrives(t *testing.T) {
 			t.Chdir(t.TempDir())
 			_, err := foldertest.New(foldertest.Layout{Data: 3, Parity: 3}).Write(".")
 			require.NoError(t, err)
-			for _, path := range env.Expand(c.remove) {
+			for _, path := range minioenv.Expand(c.remove) {
 				require.NoError(t, os.RemoveAll(path))
 			}
 			for _, pattern := range strings.Fields(c.add) {
-				for _, path := range env.Expand(pattern) {
+				for _, path := range minioenv.Expand(pattern) {
 					require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 					require.NoError(t, os.WriteFile(path, nil, 0o600))
 				}
@@ -53,7 +53,7 @@ func TestPlaceOfTheStoreOnMinIOsDrives(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, env.Expand(c.want), slices.Compact(append([]string{p.data}, p.disks...)))
+			require.Equal(t, minioenv.Expand(c.want), slices.Compact(append([]string{p.data}, p.disks...)))
 			require.Equal(t, c.code, p.settings["MINIKV_CODE"])
 		})
 	}

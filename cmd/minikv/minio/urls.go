@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/minio/env"
+	"minikv/internal/minio/minioenv"
 )
 
 // localPaths expands the ranges in the drives, and replaces URLs with their paths. The URLs must
@@ -16,7 +16,7 @@ import (
 func localPaths(patterns []string, address string) ([]string, error) {
 	var drives []string
 	for _, pattern := range patterns {
-		drives = append(drives, env.Expand(pattern)...)
+		drives = append(drives, minioenv.Expand(pattern)...)
 	}
 	if !slices.ContainsFunc(drives, func(drive string) bool { return strings.Contains(drive, "://") }) {
 		return drives, nil

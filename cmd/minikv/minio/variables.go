@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/minio/env"
-	"minikv/gateway/iam/anonymous"
+	"minikv/gateway/auth/publicaccess"
+	"minikv/internal/config/notifyconfig"
 	"minikv/internal/lazyregexp"
-	"minikv/internal/notifyconfig"
+	"minikv/internal/minio/minioenv"
 	"minikv/internal/object"
 )
 
-// usedVariables matches the MinIO variables that have an effect, including those that package env
-// reads.
+// usedVariables matches the MinIO variables that have an effect, including those that package
+// minioenv reads.
 var usedVariables = lazyregexp.New(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
 	`SERVER_URL|BROWSER_REDIRECT|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION|` +
@@ -77,7 +77,7 @@ func (p *plan) translate() {
 		switch why := adviceFor(name); {
 		case v[name] == "":
 		// Pass minikv's own variables on, because they may come from MINIO_CONFIG_ENV_FILE.
-		case env.Own(name):
+		case minioenv.Own(name):
 			set[name] = v[name]
 		// The server reads MinIO's variables for notification targets itself.
 		case strings.HasPrefix(name, notifyconfig.MinIOPrefix) && !serviceLinkVariables.MatchString(name):
@@ -86,7 +86,7 @@ func (p *plan) translate() {
 				set["MINIO_CERTS_DIR"] = p.caDir
 			}
 		case usedVariables.MatchString(name), isLDAPVariable(name), serviceLinkVariables.MatchString(name):
-		case strings.TrimSuffix(name, "_FILE") == env.KMSKey:
+		case strings.TrimSuffix(name, "_FILE") == minioenv.KMSKey:
 		case why != "":
 			byReason[why] = append(byReason[why], name)
 		case ignoredVariables.MatchString(name):
@@ -139,7 +139,7 @@ func (p *plan) defaultBuckets() (names, all []string, err error) {
 		}
 		switch access {
 		case "download", "upload", "public":
-			entry = name + ":" + strings.Join(anonymous.MinIOModes[access].Words(), ":")
+			entry = name + ":" + strings.Join(publicaccess.MinIOModes[access].Words(), ":")
 		case "", "none", "private":
 			entry = name
 		default:

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/disks"
+	"minikv/internal/node/disks"
 )
 
 // volumeDepthMax is how far below a mount point the server looks for a drive.

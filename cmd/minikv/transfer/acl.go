@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // S3Config holds the address of an S3 server and the settings for connecting to it.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // etagMismatchMax is how many consecutive objects of a bucket may have an ETag that cannot be

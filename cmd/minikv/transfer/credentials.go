@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // Keys are static credentials for an S3 server.

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // drives is the source of a run that reads the drives of a MinIO deployment.
@@ -172,7 +172,7 @@ const quietMin = time.Second
 // checkStopped reports a loss if MinIO has written to the folder since the given time.
 func (r *run) checkStopped(ctx context.Context, d *drives, lastWrite time.Time) error {
 	if age := max(time.Since(lastWrite), 0); age < quietMin {
-		if err := pace.Sleep(ctx, quietMin-age); err != nil {
+		if err := throttle.Sleep(ctx, quietMin-age); err != nil {
 			return err
 		}
 	}

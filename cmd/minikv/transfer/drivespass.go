@@ -14,8 +14,8 @@ import (
 
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/keystream"
+	"minikv/internal/minio/keystream"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"net/url"
 
-	"minikv/gateway/minioadmin"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/minio/miniofolder"
 )
 
 func (d *drives) setting(_ context.Context, bucket string, prop *property) (string, error) {

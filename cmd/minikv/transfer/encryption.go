@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"minikv/gateway/minioadmin"
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
+	"minikv/internal/minio/minioadmin"
 )
 
 // Encryption describes the server-side encryption of an object. The zero value means that the

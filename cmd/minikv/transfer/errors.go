@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // Status returns the HTTP status code of an error, or 0 if it has none.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 )
 
 // Folder is a Store in the local file system. Its root is one of three kinds of directory: an
@@ -125,7 +125,7 @@ func (*Folder) readManifest(dir string) (*manifest, error) {
 		return nil, nil //nolint:nilerr // the directory is not an export
 	}
 	a := &manifest{}
-	if err := json.Unmarshal(saved.Text(b), a); err != nil || a.Format != exportFormat {
+	if err := json.Unmarshal(textenc.Text(b), a); err != nil || a.Format != exportFormat {
 		return nil, fmt.Errorf("%s is of a format that this version does not know (%w)", name, err)
 	}
 	return a, nil

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"minikv/internal/pace"
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -67,7 +67,7 @@ func (r *run) follow(ctx context.Context) error {
 			r.reportInSync(began, clientChanges)
 			lastReport = time.Now()
 		}
-		if pace.Sleep(ctx, wait) != nil {
+		if throttle.Sleep(ctx, wait) != nil {
 			return nil
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"io/fs"
 	"strings"
 
+	"minikv/internal/client/s3client"
 	"minikv/internal/ops"
-	"minikv/internal/s3client"
 )
 
 // guardEmptySource needs consent to empty the target of an empty source, such as a disk that is not

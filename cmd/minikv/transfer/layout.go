@@ -7,7 +7,7 @@ import (
 	"iter"
 	"slices"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 const mib = 1 << 20

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 func requireCovers(t *testing.T, size int64, parts []int64) {

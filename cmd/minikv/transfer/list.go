@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // Buckets returns the names of the buckets that the server lists for the credentials.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // pass compares a bucket in the source and the target key by key, and resolves or reports each

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 )
 

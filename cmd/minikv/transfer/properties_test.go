@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 func TestPropertiesAreDistinctAndDocumented(t *testing.T) {

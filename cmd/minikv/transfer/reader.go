@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // resumingReader reads a byte range of an object. If the connection breaks, it opens the rest of

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // statTarget returns an object version of the target. If the object's mark did not fit into its

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"strings"
 
-	"minikv/gateway/minioadmin"
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
+	"minikv/internal/minio/minioadmin"
 )
 
 var (

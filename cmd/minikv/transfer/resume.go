@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // pendingUpload describes a multipart upload that is in progress. It is saved in the user's cache

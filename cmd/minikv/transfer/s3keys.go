@@ -13,11 +13,11 @@ import (
 	"net/http"
 	"net/url"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/client/s3client"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder/keystream"
+	"minikv/internal/minio/keystream"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
-	"minikv/internal/s3client"
 )
 
 // checkImportsKeys returns an error that says why the server would refuse sendKey, if it would.

@@ -13,7 +13,7 @@ import (
 
 	smithytime "github.com/aws/smithy-go/time"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 func (s *S3) inspect(ctx context.Context, bucket string, e Entry) (*Object, error) {

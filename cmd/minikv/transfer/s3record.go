@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // recordPath is the path of the admin call with which minikv stores a bucket's record. For other

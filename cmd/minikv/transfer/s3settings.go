@@ -15,9 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/client/s3client"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/object"
-	"minikv/internal/s3client"
 )
 
 // settingTimeout limits the time for writing one setting, which continues even if the run is

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // Stat returns the newest version of a key.

@@ -16,8 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	smithytime "github.com/aws/smithy-go/time"
 
+	"minikv/internal/client/s3client"
 	"minikv/internal/object"
-	"minikv/internal/s3client"
 )
 
 // copiedClasses lists the storage classes that a copy keeps. Objects of these classes can be read

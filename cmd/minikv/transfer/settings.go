@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // phase is the stage of a transfer, which determines the settings that syncSettings writes.

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/ops"
 )
 

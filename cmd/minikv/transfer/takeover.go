@@ -8,11 +8,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"minikv/internal/httpclient"
-	"minikv/internal/miniofolder"
-	"minikv/internal/miniofolder/takeover"
+	"minikv/internal/client/httpclient"
+	"minikv/internal/client/s3client"
+	"minikv/internal/minio/miniofolder"
+	"minikv/internal/minio/setupimport"
 	"minikv/internal/ops"
-	"minikv/internal/s3client"
 )
 
 // These limits keep the losses of a takeover within one document of the store.
@@ -29,13 +29,13 @@ const concurrentBucketsMax = 8
 var errNoRoom = errors.New("the volume has no room for minikv's store, and MinIO's files are unchanged: enlarge it, " +
 	"set MINIKV_VOLUME_RESERVE=1MiB and MINIKV_BALLAST_SIZE=1MiB, or move .minikv to another volume and name it in MINIKV_DATA")
 
-// PrepareTakeover returns a function for gateway.MinIOFolder.Prepare. It imports everything of a
+// PrepareTakeover returns a function for takeover.Folder.Prepare. It imports everything of a
 // folder but the objects. root is the name of MinIO's root user.
-func PrepareTakeover(root string) takeover.Prepare {
-	return func(ctx context.Context, folder *miniofolder.Deployment, store takeover.Store) (*takeover.Result, error) {
+func PrepareTakeover(root string) setupimport.Prepare {
+	return func(ctx context.Context, folder *miniofolder.Deployment, store setupimport.Store) (*setupimport.Result, error) {
 		keys := Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey}
 		web := httpclient.New(httpclient.Options{Transport: store})
-		to, err := openS3(ctx, S3Config{URL: takeover.URL, Credentials: keys.Provider()}, web)
+		to, err := openS3(ctx, S3Config{URL: setupimport.URL, Credentials: keys.Provider()}, web)
 		if err != nil {
 			return nil, err
 		}
@@ -65,12 +65,12 @@ func PrepareTakeover(root string) takeover.Prepare {
 		if s3client.Status(err) == http.StatusInsufficientStorage {
 			err = errNoRoom
 		}
-		return &takeover.Result{Buckets: len(r.buckets())}, err
+		return &setupimport.Result{Buckets: len(r.buckets())}, err
 	}
 }
 
 // repeatTakeover updates the identities, and takes over the buckets that the store lacks.
-func repeatTakeover(ctx context.Context, folder *miniofolder.Deployment, root string, to *S3, store takeover.Store) (*takeover.Result, error) {
+func repeatTakeover(ctx context.Context, folder *miniofolder.Deployment, root string, to *S3, store setupimport.Store) (*setupimport.Result, error) {
 	tell := func(e Event) { store.Log(e.Kind + ": " + e.Text) }
 	t, err := NewFromMinIO(ctx, folder, root, to, Options{Users: true, DryRun: store.Update.DryRun, Tell: tell})
 	if err != nil {
@@ -85,18 +85,18 @@ func repeatTakeover(ctx context.Context, folder *miniofolder.Deployment, root st
 			store.Update.Report(f)
 		}
 	}
-	return &takeover.Result{Buckets: len(t.r.buckets())}, t.r.takeOverBuckets(ctx, store)
+	return &setupimport.Result{Buckets: len(t.r.buckets())}, t.r.takeOverBuckets(ctx, store)
 }
 
 // findingOf returns a finding without a kind if the identity is the same on both sides.
 func findingOf(i Identity) ops.OriginFinding {
 	f := ops.OriginFinding{Name: i.Kind + " " + i.Name}
 	switch {
-	case i.Why == takeover.WouldMake, i.Why == "" && i.Made:
+	case i.Why == setupimport.WouldMake, i.Why == "" && i.Made:
 		f.Kind = ops.FoundNew
-	case i.Why == takeover.WouldUpdate, i.Why == "" && i.Updated:
+	case i.Why == setupimport.WouldUpdate, i.Why == "" && i.Updated:
 		f.Kind = ops.FoundChanged
-	case i.Why == takeover.WouldRemove, i.Why == "" && i.Removed:
+	case i.Why == setupimport.WouldRemove, i.Why == "" && i.Removed:
 		f.Kind, f.Text = ops.FoundChanged, "removed, as on MinIO"
 	case i.Why != "":
 		f.Kind, f.Text = ops.FoundKept, i.Why
@@ -118,7 +118,7 @@ func (r *run) takeOverIdentities(ctx context.Context) error {
 }
 
 // takeOverBuckets gives each missing bucket a run of its own, so that they share no state.
-func (r *run) takeOverBuckets(ctx context.Context, store takeover.Store) error {
+func (r *run) takeOverBuckets(ctx context.Context, store setupimport.Store) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentBucketsMax)
 	for _, p := range r.buckets() {
@@ -138,7 +138,7 @@ func (r *run) takeOverBuckets(ctx context.Context, store takeover.Store) error {
 	return group.Wait()
 }
 
-func (r *run) takeOverBucket(ctx context.Context, p *pair, store takeover.Store) error {
+func (r *run) takeOverBucket(ctx context.Context, p *pair, store setupimport.Store) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // Identity describes a policy, group, user or access key of the source, and the result of copying

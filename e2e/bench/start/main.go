@@ -27,7 +27,7 @@ import (
 	"syscall"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/sigv4"
 )
 
@@ -113,7 +113,7 @@ func (s settings) run(ctx context.Context, binaries []string, base string, runs 
 	for b, bin := range binaries {
 		s.bin = bin
 		_, err := s.measureStart(ctx, filepath.Join(dir, fmt.Sprint("idle", b)), syscall.SIGTERM, func(pid int) error {
-			if err := pace.Sleep(ctx, s.idle); err != nil {
+			if err := throttle.Sleep(ctx, s.idle); err != nil {
 				return err
 			}
 			return printMemory(bin, pid, s.idle)

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 	"minikv/sigv4"
 )
 
@@ -77,7 +77,7 @@ func (s *server) putFirst(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for s.send(ctx, "PUT", "/tests", nil) != nil {
-		if err := pace.Sleep(ctx, time.Millisecond); err != nil {
+		if err := throttle.Sleep(ctx, time.Millisecond); err != nil {
 			return err
 		}
 	}

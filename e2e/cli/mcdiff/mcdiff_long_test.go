@@ -5,7 +5,7 @@ package mcdiff
 import (
 	"testing"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestRowsMatchMinIO runs the table of command lines through the built-in mc and MinIO's mc, and

@@ -23,7 +23,7 @@ import (
 
 	"minikv/cmd/minikv/minio/mc"
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

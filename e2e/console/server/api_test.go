@@ -19,7 +19,7 @@ import (
 	"minikv/e2e/internal/memnet"
 	simulation "minikv/e2e/internal/site"
 	"minikv/gateway"
-	"minikv/gateway/rates"
+	"minikv/gateway/ratelimit"
 )
 
 // ticket is the console's response to a request for a download URL. Form is set if the ticket is
@@ -207,7 +207,7 @@ func TestZipTickets(t *testing.T) {
 }
 
 func TestRateLimitsApply(t *testing.T) {
-	s := start(t, func(o *gateway.Options) { o.Rates = rates.New(rates.Rate{Name: inproc.RootKey, Requests: 1}) })
+	s := start(t, func(o *gateway.Options) { o.Rates = ratelimit.New(ratelimit.Rate{Name: inproc.RootKey, Requests: 1}) })
 	b := s.signedIn(inproc.Root)
 	outcomes := map[string]bool{}
 	for range 50 {

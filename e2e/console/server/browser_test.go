@@ -24,7 +24,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/audit"
+	"minikv/gateway/server/audit"
 	"minikv/internal/argon"
 )
 

@@ -11,7 +11,7 @@ import (
 	"minikv/e2e/internal/fakeldap"
 	"minikv/e2e/internal/inproc"
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/identity"
 )
 

@@ -26,7 +26,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/certs"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // TTL is the length of a lease.
@@ -97,7 +97,7 @@ func (c *client) hold(ctx context.Context, lock Op) {
 	for held := true; held && ctx.Err() == nil; {
 		switch c.rng.IntN(8) {
 		case 0:
-			_ = pace.Sleep(ctx, 5*TTL/2) // the loop checks ctx
+			_ = throttle.Sleep(ctx, 5*TTL/2) // the loop checks ctx
 		case 1:
 			c.send(ctx, Op{Op: "delete", Key: lock.Key, IfRevision: lock.IfRevision})
 			return
@@ -143,7 +143,7 @@ func (c *client) send(ctx context.Context, ops ...Op) Request {
 		}
 	}
 	c.history = append(c.history, r)
-	_ = pace.Sleep(ctx, time.Duration(c.rng.Int64N(int64(c.Pause)))) // the callers check ctx
+	_ = throttle.Sleep(ctx, time.Duration(c.rng.Int64N(int64(c.Pause)))) // the callers check ctx
 	return r
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func minioLDAPVariables(directory *harness.Slapd) (env []string) {

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/iceberg/metadata"
+	"minikv/internal/iceberg/tablemeta"
 )
 
 var seeds = flag.Int("builder.seeds", 150, "the number of sequences to compare with iceberg-go's builder")
@@ -33,18 +33,18 @@ const (
 
 // pair is one table in both implementations. Neither ever continues from the other's result.
 type pair struct {
-	ours   *metadata.Metadata
+	ours   *tablemeta.Metadata
 	theirs table.Metadata
 }
 
-func env() metadata.Env {
+func env() tablemeta.Env {
 	now := time.Now()
-	return metadata.Env{Now: now, BaseFile: fmt.Sprintf("%s/%d.json", location, now.Unix()), UUID: tableUUID, Location: location}
+	return tablemeta.Env{Now: now, BaseFile: fmt.Sprintf("%s/%d.json", location, now.Unix()), UUID: tableUUID, Location: location}
 }
 
 func newPair(t *testing.T, format int, schemaJSON string) pair {
 	request := fmt.Appendf(nil, `{"schema":%s,"properties":{"format-version":"%d"}}`, schemaJSON, format)
-	ours, err := metadata.Create(metadata.Table, request, env())
+	ours, err := tablemeta.Create(tablemeta.Table, request, env())
 	require.NoError(t, err)
 	var schema iceberg.Schema
 	require.NoError(t, json.Unmarshal([]byte(schemaJSON), &schema))
@@ -54,8 +54,8 @@ func newPair(t *testing.T, format int, schemaJSON string) pair {
 	return pair{ours, theirs}
 }
 
-func (p pair) applyOurs(updates string) (*metadata.Metadata, error) {
-	commit, err := metadata.ParseCommit(metadata.Table, []byte(`{"updates":[`+updates+`]}`))
+func (p pair) applyOurs(updates string) (*tablemeta.Metadata, error) {
+	commit, err := tablemeta.ParseCommit(tablemeta.Table, []byte(`{"updates":[`+updates+`]}`))
 	if err != nil {
 		return nil, err
 	}
@@ -82,9 +82,9 @@ func (p *pair) apply(t *testing.T, updates string) (applied bool) {
 	require.Equal(t, fields(t, theirFile), fields(t, ours.JSON()), updates)
 	_, err := table.ParseMetadataBytes(ours.JSON())
 	require.NoError(t, err)
-	_, err = metadata.Parse(metadata.Table, theirFile)
+	_, err = tablemeta.Parse(tablemeta.Table, theirFile)
 	require.NoError(t, err)
-	p.ours, err = metadata.Parse(metadata.Table, ours.JSON())
+	p.ours, err = tablemeta.Parse(tablemeta.Table, ours.JSON())
 	require.NoError(t, err)
 	p.theirs = theirs
 	return true

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // A primary with a slow link fails under PyIceberg and restic. Their small commits have overtaken

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // MountSmall mounts a loop-backed ext4 file system of the given size, and returns its mount point.

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // Load writes objects of all size classes, and reads back the acknowledged ones. A test either

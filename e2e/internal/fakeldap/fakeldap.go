@@ -14,7 +14,7 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/ldap"
+	"minikv/internal/client/ldap"
 )
 
 // Password is the password of every user.

@@ -22,7 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/sigv4"

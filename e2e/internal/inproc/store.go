@@ -22,7 +22,7 @@ import (
 
 	"minikv/coordinator"
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"

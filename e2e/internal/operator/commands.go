@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // Run runs a minikv command, and fails the test unless it exits with the given code. It returns

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // cephConfig describes a cluster of one monitor and one OSD, with its data in memory and without

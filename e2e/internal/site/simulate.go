@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"minikv/e2e/internal/inproc"
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 // Simulate runs a test in simulated time, so that the machine's speed cannot change its result.
@@ -27,7 +27,7 @@ func Simulate(t *testing.T, test func(*testing.T)) {
 		time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
 		t.Cleanup(func() { time.Sleep(10 * time.Minute) }) // lets killed nodes and connections end
 		go func() {
-			for pace.Sleep(t.Context(), time.Second) == nil {
+			for throttle.Sleep(t.Context(), time.Second) == nil {
 				advanced.Store(true)
 			}
 		}()

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -201,7 +201,7 @@ func whenDue(ctx context.Context, stage <-chan packet, next func(packet)) {
 	for {
 		select {
 		case p := <-stage:
-			if wait := time.Until(p.due); wait > 0 && pace.Sleep(ctx, wait) != nil {
+			if wait := time.Until(p.due); wait > 0 && throttle.Sleep(ctx, wait) != nil {
 				return
 			}
 			next(p)

@@ -23,8 +23,8 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/s3server"
-	"minikv/gateway/minioadmin"
-	"minikv/internal/testenv"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/testutil/testenv"
 	"minikv/sigv4"
 )
 

@@ -26,7 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 	"minikv/sigv4"
 )
 

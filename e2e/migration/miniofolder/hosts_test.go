@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestRefusalOfSeveralHostsGivesWorkingSteps replaces one of four MinIO servers with the image, and

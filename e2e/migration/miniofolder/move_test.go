@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/ops"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 )
 
 func (f folder) open(t *testing.T) *miniofolder.Deployment {

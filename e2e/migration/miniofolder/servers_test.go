@@ -20,7 +20,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestLargeBucketMovesInStages fills 70% of a disk with one bucket, and deletes only the

@@ -19,7 +19,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/s3server"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // fixture is the kind of bucket that an operation's trials use.

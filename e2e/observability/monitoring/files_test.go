@@ -17,7 +17,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/telemetry"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

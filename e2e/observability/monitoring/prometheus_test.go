@@ -27,7 +27,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 var realDelay = flag.Bool("alerts.real-delay", false, "wait the 2 minutes of MinikvNodeDown, not 1 s")

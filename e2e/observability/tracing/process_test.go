@@ -174,7 +174,7 @@ func TestShutdownSendsTheLastSpans(t *testing.T) {
 }
 
 // TestADeadCollectorDelaysNothing checks that requests and shutdown do not wait for the collector,
-// and that dropped spans are counted (T6 in internal/tracing/otlp). The collector accepts
+// and that dropped spans are counted (T6 in internal/telemetry/tracing/otlp). The collector accepts
 // connections but never responds, and the export timeout is an hour.
 func TestADeadCollectorDelaysNothing(t *testing.T) {
 	t.Parallel()

@@ -22,8 +22,8 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/replicated"
 	"minikv/e2e/internal/s3test"
+	"minikv/internal/client/s3client"
 	"minikv/internal/ops"
-	"minikv/internal/s3client"
 )
 
 // TestInSyncMeansThatTheRemoteHasIt replicates to remotes that respond in unusual ways or lack

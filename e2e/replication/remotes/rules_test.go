@@ -24,7 +24,7 @@ import (
 	"minikv/e2e/internal/replicated"
 	"minikv/e2e/internal/s3test"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // testRefusedKeys checks that keys that the remote refuses are parked (set aside for later

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/sigv4"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestSimulatedAccessBinds checks that changes of access rules take effect immediately. Bucket

@@ -12,8 +12,8 @@ import (
 
 	"minikv/coordinator/consensus"
 	"minikv/e2e/harness"
-	"minikv/internal/integrity"
-	"minikv/internal/testenv"
+	"minikv/internal/storage/integrity"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 )
 

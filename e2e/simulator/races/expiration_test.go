@@ -12,12 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -74,7 +74,7 @@ func TestSimulatedExpiry(t *testing.T) {
 
 // setLifecycle sets a lifecycle configuration with one rule on a bucket.
 func (g *simGate) setLifecycle(t *testing.T, bucket object.Bucket, rule string) {
-	kind := documents.TypeOf("lifecycle")
+	kind := bucketconfig.TypeOf("lifecycle")
 	rules, err := kind.Parse([]byte("<LifecycleConfiguration><Rule><Status>Enabled</Status>" + rule + "</Rule></LifecycleConfiguration>"))
 	require.NoError(t, err)
 	permit, err := g.objs.Allow(t.Context(), ownerAsks(kind.Write, bucket, ""))

@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/keyring"
 	"minikv/gateway/objects"
+	"minikv/internal/cluster/metaclient"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
-	"minikv/internal/metaclient"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 	"minikv/volume"
@@ -25,8 +25,8 @@ import (
 )
 
 // simMeta is one node's client of the coordinators, and finds their leader. Like the client in
-// internal/rpc, it resends a command to another coordinator only if the command has certainly not
-// been proposed.
+// internal/cluster/rpc, it resends a command to another coordinator only if the command has
+// certainly not been proposed.
 type simMeta struct {
 	s    *sim
 	from string

@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/proto/metapb"
 )
 

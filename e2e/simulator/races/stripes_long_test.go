@@ -11,7 +11,7 @@ import (
 
 	hist "minikv/e2e/history"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestSimulatedStripes is like TestSimulated, on three nodes with three volumes each and a 4+2

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/proto/metapb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // TestOneBadSector damages one sector of each kind of file that a node writes, at the start, in the

@@ -21,8 +21,8 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/integrity"
 	"minikv/internal/ops"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 )
 

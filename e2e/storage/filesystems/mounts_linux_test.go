@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 // fileSystemBytes is above 300 MiB, the smallest size of XFS.

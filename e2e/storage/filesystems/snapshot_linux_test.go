@@ -17,7 +17,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/operator"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 )
 

@@ -13,7 +13,7 @@ import (
 	"minikv/e2e/harness"
 	"minikv/e2e/internal/disktest"
 	"minikv/e2e/internal/operator"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func requireEmpty(t *testing.T, dir string) {

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/e2e/harness"
-	"minikv/internal/pace"
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -80,7 +80,7 @@ func (c *churn) put(i int) error {
 // overwrite replaces objects until it has written total bytes, or ctx ends.
 func (c *churn) overwrite(ctx context.Context, total int64) error {
 	var written atomic.Int64
-	began, limit := time.Now(), pace.New(nil, c.rate)
+	began, limit := time.Now(), throttle.New(nil, c.rate)
 	group, ctx := errgroup.WithContext(ctx)
 	for client := range clients {
 		group.Go(func() error {

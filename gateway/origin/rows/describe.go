@@ -17,7 +17,7 @@ import (
 	"minikv/gateway/s3"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/minio/sha256-simd"
 
 	"minikv/internal/errs"
-	"minikv/internal/miniofolder"
+	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )

@@ -24,8 +24,8 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/throttle"
 )
 
 // A backup consists of passes, each with a new checkpoint. A pass that runs out of time or lacks a
@@ -58,15 +58,15 @@ func scheduledCheckPercent(every time.Duration) float64 {
 type job struct {
 	*Service
 	*activity
-	repository *repo.Repository
+	repository *backuprepo.Repository
 	store      *payload.Store
-	options    repo.WriteOptions
+	options    backuprepo.WriteOptions
 	check      float64 // the percentage of the packs that the next pass reads back
 	passTime   time.Duration
 
 	unreadable, disturbed int // how many passes have ended for these reasons
 	race                  race
-	result                *repo.Manifest
+	result                *backuprepo.Manifest
 	dropped, expired      []string
 	damaged               []ops.RepoDamagedBackup
 }
@@ -90,9 +90,9 @@ func (s *Service) makeBackup(ctx context.Context, q *ops.RepoBackupRequest, prog
 		}
 		defer r.Close()
 		j := &job{Service: s, activity: a, repository: r, store: payload.NewStore(s.Volumes, s.Reads), check: percent,
-			passTime: cmp.Or(s.PassTime, passTimeFirst), options: repo.WriteOptions{
+			passTime: cmp.Or(s.PassTime, passTimeFirst), options: backuprepo.WriteOptions{
 				Keep: s.settings.Keep, Lock: s.settings.Lock, DropDamaged: q.DropDamaged, DropOnly: q.DropOnly, Now: s.Now,
-				Limit: pace.New(nil, s.settings.Limit), PackBytes: s.PackBytes, Counts: &a.Counts,
+				Limit: throttle.New(nil, s.settings.Limit), PackBytes: s.PackBytes, Counts: &a.Counts,
 			}}
 		defer j.store.Close()
 		if q.Check || q.DropDamaged { // the new backup must be intact before it replaces others
@@ -157,7 +157,7 @@ func (j *job) runPass(ctx context.Context, first bool) error {
 	if err != nil {
 		return err
 	}
-	if _, explicit := settingsOf(j.Config)[repo.KeepSetting]; first && !explicit {
+	if _, explicit := settingsOf(j.Config)[backuprepo.KeepSetting]; first && !explicit {
 		if j.options.Keep, err = j.repository.RaiseToRemembered(ctx, state, j.options.Keep); err != nil {
 			return err
 		}
@@ -198,9 +198,9 @@ var (
 )
 
 // prepareNextPass saves the progress of a pass that has ended early, unless cause is a failure.
-func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position, cause error) error {
+func (j *job) prepareNextPass(ctx context.Context, p *pass, owner backuprepo.Position, cause error) error {
 	switch cause {
-	case repo.ErrPaused:
+	case backuprepo.ErrPaused:
 		j.passTime = min(2*j.passTime, passTimeMax)
 		if len(p.lost) > 0 && errors.Is(p.checkDeleted(ctx), errOutrun) {
 			j.race.notePaused(j.Scanned.Load())
@@ -226,11 +226,11 @@ func (j *job) prepareNextPass(ctx context.Context, p *pass, owner repo.Position,
 	if len(p.lost) == 0 || cause == errOutrun {
 		return nil
 	}
-	return pace.Sleep(ctx, readRetryPause)
+	return throttle.Sleep(ctx, readRetryPause)
 }
 
 // committed records the result of a new head.
-func (j *job) committed(c *repo.Committed, err error) error {
+func (j *job) committed(c *backuprepo.Committed, err error) error {
 	if err == nil {
 		j.rescuer.outdated.Store(true)
 		j.dropped = c.Dropped
@@ -249,8 +249,8 @@ func (j *job) committed(c *repo.Committed, err error) error {
 // pass is the copy of one checkpoint.
 type pass struct {
 	*job
-	writer   *repo.Writer
-	manifest *repo.Manifest
+	writer   *backuprepo.Writer
+	manifest *backuprepo.Manifest
 	lost     []object.BlobID
 	cause    error // why the first of them could not be read
 	needed   neededRuns
@@ -302,14 +302,14 @@ func (p *pass) copy(ctx context.Context, c *coordinator.Checkpoint) error {
 func (p *pass) copyBlobs(ctx context.Context, c *coordinator.Checkpoint) error {
 	var released error
 	began, copied := time.Now(), p.CopiedBlobs.Load()
-	err := p.writer.CopyBlobs(ctx, repo.Source{
-		Blobs: func(yield func(repo.Blob, error) bool) {
+	err := p.writer.CopyBlobs(ctx, backuprepo.Source{
+		Blobs: func(yield func(backuprepo.Blob, error) bool) {
 			for blob, err := range database(c.Read).blobs(ctx, nil) {
 				if err == consensus.ErrReleased {
-					released, err = err, repo.ErrPaused
+					released, err = err, backuprepo.ErrPaused
 				}
 				if err == nil && p.CopiedBlobs.Load() > copied && time.Since(began) > p.passTime {
-					err = repo.ErrPaused
+					err = backuprepo.ErrPaused
 				}
 				if !yield(blob, err) {
 					return
@@ -318,15 +318,15 @@ func (p *pass) copyBlobs(ctx context.Context, c *coordinator.Checkpoint) error {
 		},
 		Read:       p.read,
 		Passed:     p.needed.passed,
-		Unreadable: func(b repo.Blob, err error) { p.lost, p.cause = append(p.lost, b.ID), cmp.Or(p.cause, err) },
+		Unreadable: func(b backuprepo.Blob, err error) { p.lost, p.cause = append(p.lost, b.ID), cmp.Or(p.cause, err) },
 	})
-	if err == repo.ErrPaused {
+	if err == backuprepo.ErrPaused {
 		return cmp.Or(released, err)
 	}
 	return err
 }
 
-func (p *pass) read(ctx context.Context, b repo.Blob, dst []byte) error {
+func (p *pass) read(ctx context.Context, b backuprepo.Blob, dst []byte) error {
 	p.wanted.Add(int64(b.Len))
 	shard := b.ID.Shard(p.Volumes.Layout().Pools[0].Shards)
 	p.mu.Lock()
@@ -384,9 +384,9 @@ func (p *pass) checkDeleted(ctx context.Context) error {
 	return nil
 }
 
-func (p *pass) newManifest(c *coordinator.Checkpoint, s *meta.Summary) *repo.Manifest {
-	m := &repo.Manifest{
-		Backup: repo.Backup{
+func (p *pass) newManifest(c *coordinator.Checkpoint, s *meta.Summary) *backuprepo.Manifest {
+	m := &backuprepo.Manifest{
+		Backup: backuprepo.Backup{
 			Position: positionOf(s.Cluster, s.Position), Time: c.Time, Trusted: c.Trusted,
 			Buckets: s.Stats.Buckets, Objects: s.Stats.Objects, Bytes: s.Stats.Bytes,
 		},
@@ -395,7 +395,7 @@ func (p *pass) newManifest(c *coordinator.Checkpoint, s *meta.Summary) *repo.Man
 	}
 	m.Version, _ = buildinfo.Get()
 	if p.options.Keep != p.settings.Keep {
-		m.Settings[repo.KeepSetting] = p.options.Keep.String()
+		m.Settings[backuprepo.KeepSetting] = p.options.Keep.String()
 	}
 	if s.Origins.Count > 0 {
 		m.Lacks = append(m.Lacks, fmt.Sprintf("the objects that are still at the origins of %d buckets (%s)",

@@ -8,14 +8,14 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 )
 
 // examplesMax is the number of objects that are named for each damaged backup.
 const examplesMax = 100
 
 // describeDamaged records what would be lost with each damaged backup.
-func (j *job) describeDamaged(ctx context.Context, damaged, others []repo.Backup) {
+func (j *job) describeDamaged(ctx context.Context, damaged, others []backuprepo.Backup) {
 	for _, b := range damaged {
 		d := ops.RepoDamagedBackup{ID: b.ID(), Time: b.Time}
 		if err := j.findUnique(ctx, b, others, &d); err != nil {
@@ -26,7 +26,7 @@ func (j *job) describeDamaged(ctx context.Context, damaged, others []repo.Backup
 }
 
 // findUnique adds the objects of b to d that have a blob which the other backups lack.
-func (j *job) findUnique(ctx context.Context, b repo.Backup, others []repo.Backup, d *ops.RepoDamagedBackup) error {
+func (j *job) findUnique(ctx context.Context, b backuprepo.Backup, others []backuprepo.Backup, d *ops.RepoDamagedBackup) error {
 	m, err := j.repository.Manifest(ctx, b.Manifest)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (j *job) findUnique(ctx context.Context, b repo.Backup, others []repo.Backu
 
 // blobsNotIn returns the blobs of db that none of the backups lists. It holds one catalog at a
 // time, and begins with the newest, which usually leaves few blobs.
-func (j *job) blobsNotIn(ctx context.Context, db database, backups []repo.Backup) ([]object.BlobID, error) {
+func (j *job) blobsNotIn(ctx context.Context, db database, backups []backuprepo.Backup) ([]object.BlobID, error) {
 	var left []object.BlobID
 	candidates := db.blobs(ctx, nil)
 	for _, b := range slices.Backward(backups) {
@@ -79,10 +79,10 @@ func (j *job) blobsNotIn(ctx context.Context, db database, backups []repo.Backup
 	return left, nil
 }
 
-func blobsOf(ids []object.BlobID) iter.Seq2[repo.Blob, error] {
-	return func(yield func(repo.Blob, error) bool) {
+func blobsOf(ids []object.BlobID) iter.Seq2[backuprepo.Blob, error] {
+	return func(yield func(backuprepo.Blob, error) bool) {
 		for _, id := range ids {
-			if !yield(repo.Blob{ID: id}, nil) {
+			if !yield(backuprepo.Blob{ID: id}, nil) {
 				return
 			}
 		}

@@ -10,10 +10,10 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/layout"
 	"minikv/internal/vfs"
 )
 
@@ -49,18 +49,18 @@ func pages[T any](ctx context.Context, d database, page func(db *kv.DB, cursor [
 
 // blobs yields the referenced blobs in the order of their keys. If code is not nil, their ids are
 // those that they get in a store with that default code.
-func (d database) blobs(ctx context.Context, code *object.Code) iter.Seq2[repo.Blob, error] {
-	return func(yield func(repo.Blob, error) bool) {
+func (d database) blobs(ctx context.Context, code *object.Code) iter.Seq2[backuprepo.Blob, error] {
+	return func(yield func(backuprepo.Blob, error) bool) {
 		for run, err := range pages(ctx, d, meta.LiveRuns) {
 			if err != nil {
-				yield(repo.Blob{}, err)
+				yield(backuprepo.Blob{}, err)
 				return
 			}
 			if code != nil {
 				run.Ranges, _ = layout.Recode(run, *code)
 			}
 			for id, length := range layout.Blobs(run) {
-				if !yield(repo.Blob{ID: id, Len: length, Opaque: run.Cipher != nil || run.Frames != nil}, nil) {
+				if !yield(backuprepo.Blob{ID: id, Len: length, Opaque: run.Cipher != nil || run.Frames != nil}, nil) {
 					return
 				}
 			}
@@ -102,7 +102,7 @@ func (d database) affected(ctx context.Context, lost []object.BlobID, report fun
 }
 
 // Select reads the manifest of the backup with an ID, or of the newest backup if id is empty.
-func Select(ctx context.Context, r *repo.Repository, id string) (*repo.Manifest, error) {
+func Select(ctx context.Context, r *backuprepo.Repository, id string) (*backuprepo.Manifest, error) {
 	state, err := r.State(ctx)
 	if errs.Is(err, errs.Unsupported) && id != "" { // an intruder may have written the highest head
 		state, err = r.StateOfManifests(ctx)
@@ -116,24 +116,24 @@ func Select(ctx context.Context, r *repo.Repository, id string) (*repo.Manifest,
 	}
 	m, err := r.Manifest(ctx, file)
 	if err != nil {
-		return nil, withAlternative(ctx, r, unrestorable(&repo.Backup{Manifest: file}, err))
+		return nil, withAlternative(ctx, r, unrestorable(&backuprepo.Backup{Manifest: file}, err))
 	}
 	return m, checkVersion(m)
 }
 
 // CheckMetadata returns an error if the metadata of a backup cannot be read.
-func CheckMetadata(ctx context.Context, r *repo.Repository, m *repo.Manifest) error {
+func CheckMetadata(ctx context.Context, r *backuprepo.Repository, m *backuprepo.Manifest) error {
 	return withAlternative(ctx, r, unrestorable(&m.Backup, r.CheckDatabase(ctx, m)))
 }
 
-func checkVersion(m *repo.Manifest) error {
+func checkVersion(m *backuprepo.Manifest) error {
 	if m.Level > meta.Level || m.StoreFormat > kv.Format {
 		return errs.E("", errs.Unsupported, "the backup %s was made by minikv %s and needs at least that version: use a newer minikv", m.ID(), m.Version)
 	}
 	return nil
 }
 
-func unrestorable(b *repo.Backup, err error) error {
+func unrestorable(b *backuprepo.Backup, err error) error {
 	if !errs.Is(err, errs.Corrupt) {
 		return err
 	}
@@ -141,7 +141,7 @@ func unrestorable(b *repo.Backup, err error) error {
 }
 
 // withAlternative adds the newest backup that can be restored to the error of one that cannot.
-func withAlternative(ctx context.Context, r *repo.Repository, cause error) error {
+func withAlternative(ctx context.Context, r *backuprepo.Repository, cause error) error {
 	if !errs.Is(cause, errs.Corrupt) {
 		return cause
 	}
@@ -162,7 +162,7 @@ func withAlternative(ctx context.Context, r *repo.Repository, cause error) error
 }
 
 // checkDatabaseOf returns an error if a manifest, or the database that it lists, cannot be read.
-func checkDatabaseOf(ctx context.Context, r *repo.Repository, manifest repo.File) error {
+func checkDatabaseOf(ctx context.Context, r *backuprepo.Repository, manifest backuprepo.File) error {
 	m, err := r.Manifest(ctx, manifest)
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func checkDatabaseOf(ctx context.Context, r *repo.Repository, manifest repo.File
 }
 
 // extract replaces dir with the database of a backup, and opens it.
-func extract(ctx context.Context, r *repo.Repository, m *repo.Manifest, fs vfs.FS, dir string) (*kv.DB, error) {
+func extract(ctx context.Context, r *backuprepo.Repository, m *backuprepo.Manifest, fs vfs.FS, dir string) (*kv.DB, error) {
 	if err := checkVersion(m); err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"minikv/coordinator"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 )
 
 // race tracks whether a backup catches up with clients whose writes make the leader delete data
@@ -60,7 +60,7 @@ func (n *neededRuns) contains(run object.RunBase) bool {
 }
 
 // passed records that the pass needs no run before that of b.
-func (n *neededRuns) passed(b repo.Blob) {
+func (n *neededRuns) passed(b backuprepo.Blob) {
 	before, _ := slices.BinarySearchFunc(n.runs, b.ID.Run(), compareRuns)
 	n.copied.Store(int64(before))
 }

@@ -6,16 +6,16 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 )
 
 // List lists the retained backups or, if all is set, every backup whose manifest exists.
-func List(ctx context.Context, r *repo.Repository, all bool) (*ops.RepoListAnswer, error) {
+func List(ctx context.Context, r *backuprepo.Repository, all bool) (*ops.RepoListAnswer, error) {
 	_, list, err := readList(ctx, r, all)
 	return list, err
 }
 
-func readList(ctx context.Context, r *repo.Repository, all bool) (*repo.State, *ops.RepoListAnswer, error) {
+func readList(ctx context.Context, r *backuprepo.Repository, all bool) (*backuprepo.State, *ops.RepoListAnswer, error) {
 	read := r.State
 	if all {
 		read = r.StateOfManifests
@@ -73,13 +73,13 @@ func (s *Service) checkRepository(ctx context.Context) (*ops.RepoListAnswer, err
 	return list, nil
 }
 
-func (s *Service) noteList(state *repo.State, list *ops.RepoListAnswer) {
+func (s *Service) noteList(state *backuprepo.State, list *ops.RepoListAnswer) {
 	s.learn(func(k *knowledge) {
 		k.contents = contents{read: true, checked: time.Now(), backups: list.Backups, bytes: list.Bytes, since: state.Since()}
 	})
 }
 
-func describe(b *repo.Backup) ops.RepoBackupInfo {
+func describe(b *backuprepo.Backup) ops.RepoBackupInfo {
 	info := ops.RepoBackupInfo{
 		ID: b.ID(), Time: b.Time, Cluster: b.Position.Cluster,
 		Buckets: b.Buckets, Objects: b.Objects, Bytes: b.Bytes,
@@ -91,7 +91,7 @@ func describe(b *repo.Backup) ops.RepoBackupInfo {
 	return info
 }
 
-func describeAll(backups []repo.Backup) []ops.RepoBackupInfo {
+func describeAll(backups []backuprepo.Backup) []ops.RepoBackupInfo {
 	all := make([]ops.RepoBackupInfo, len(backups))
 	for i := range backups {
 		all[i] = describe(&backups[i])

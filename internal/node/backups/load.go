@@ -14,10 +14,10 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/layout"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -59,7 +59,7 @@ func (s *Service) Load(ctx context.Context, q *ops.RepoLoadRequest, progress ops
 
 // extractAndLoad loads a backup, and leaves its adapted database in dir.
 func (s *Service) extractAndLoad(
-	ctx context.Context, a *activity, r *repo.Repository, m *repo.Manifest, fs vfs.FS, dir string,
+	ctx context.Context, a *activity, r *backuprepo.Repository, m *backuprepo.Manifest, fs vfs.FS, dir string,
 ) (*ops.RepoLoadAnswer, error) {
 	db, err := extract(ctx, r, m, fs, dir)
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *Service) extractAndLoad(
 	return answer, cmp.Or(err, db.Close())
 }
 
-func (s *Service) load(ctx context.Context, a *activity, r *repo.Repository, m *repo.Manifest, db *kv.DB) (*ops.RepoLoadAnswer, error) {
+func (s *Service) load(ctx context.Context, a *activity, r *backuprepo.Repository, m *backuprepo.Manifest, db *kv.DB) (*ops.RepoLoadAnswer, error) {
 	summary, err := meta.Summarize(db)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (s *Service) load(ctx context.Context, a *activity, r *repo.Repository, m *
 }
 
 // notesOn describes what a backup relies on that this store does not have.
-func (s *Service) notesOn(m *repo.Manifest, summary *meta.Summary, l *metapb.Layout) (notes []string) {
+func (s *Service) notesOn(m *backuprepo.Manifest, summary *meta.Summary, l *metapb.Layout) (notes []string) {
 	own := usersOf(s.Config)
 	for _, user := range m.Users {
 		if !slices.Contains(own, user) {

@@ -11,11 +11,11 @@ import (
 
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
-	"minikv/internal/layout"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
-	"minikv/internal/repo"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/layout"
+	"minikv/internal/storage/stripe"
 	"minikv/proto/metapb"
 )
 
@@ -36,10 +36,10 @@ const (
 
 // loading is a blob on its way from the repository to volumes.
 type loading struct {
-	repo.Blob
-	entry   repo.Entry // has no pack if the catalog lacks the blob
-	lacking bool       // some volume does not have it yet
-	pieces  [][][]byte // by slot; nil until the blob has been read
+	backuprepo.Blob
+	entry   backuprepo.Entry // has no pack if the catalog lacks the blob
+	lacking bool             // some volume does not have it yet
+	pieces  [][][]byte       // by slot; nil until the blob has been read
 }
 
 // replica is a blob or a piece that belongs on one volume.
@@ -52,7 +52,7 @@ type replica struct {
 // loader copies batches of blobs, one at a time.
 type loader struct {
 	*activity
-	repository *repo.Repository
+	repository *backuprepo.Repository
 	volumes    Volumes
 	buffer     []byte
 	lost       []object.BlobID
@@ -60,7 +60,7 @@ type loader struct {
 
 // loadBlobs writes every blob that a backup refers to onto all volumes of its shard. It returns the
 // blobs that are missing or damaged in the repository.
-func loadBlobs(ctx context.Context, a *activity, r *repo.Repository, m *repo.Manifest, db database, v Volumes) (lost []object.BlobID, err error) {
+func loadBlobs(ctx context.Context, a *activity, r *backuprepo.Repository, m *backuprepo.Manifest, db database, v Volumes) (lost []object.BlobID, err error) {
 	work, ctx := errgroup.WithContext(ctx)
 	batches := make(chan []*loading)
 	work.Go(func() error {
@@ -86,7 +86,7 @@ func loadBlobs(ctx context.Context, a *activity, r *repo.Repository, m *repo.Man
 	return lost, err
 }
 
-func planLoad(ctx context.Context, index *repo.Index, db database, code object.Code, batches chan<- []*loading) error {
+func planLoad(ctx context.Context, index *backuprepo.Index, db database, code object.Code, batches chan<- []*loading) error {
 	var batch []*loading
 	bytes := 0
 	send := func() error {
@@ -191,7 +191,7 @@ func (l *loader) findLacking(ctx context.Context, table *metapb.Layout, wanted m
 // read reads the lacking blobs from the repository, and computes their pieces.
 func (l *loader) read(ctx context.Context, batch []*loading) error {
 	batch = slices.DeleteFunc(slices.Clone(batch), func(b *loading) bool { return !b.lacking })
-	entries := make([]repo.Entry, len(batch))
+	entries := make([]backuprepo.Entry, len(batch))
 	for i, b := range batch {
 		entries[i] = b.entry
 	}

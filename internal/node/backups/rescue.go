@@ -10,9 +10,9 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/repo"
-	"minikv/internal/stripe"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/stripe"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -29,11 +29,11 @@ const (
 type rescuer struct {
 	outdated atomic.Bool // a backup was made since the repository was opened
 
-	mu          pace.Mutex // guards the fields below
-	repository  *repo.Repository
-	newest      *repo.Index // of the newest backup, which spares reading all manifests
+	mu          throttle.Mutex // guards the fields below
+	repository  *backuprepo.Repository
+	newest      *backuprepo.Index // of the newest backup, which spares reading all manifests
 	closing     *time.Timer
-	absent      map[repo.Key]bool
+	absent      map[backuprepo.Key]bool
 	erased      map[wantedAt]bool // forgotten together with absent
 	absentSince time.Time
 }
@@ -54,14 +54,14 @@ func (s *Service) Rescue(ctx context.Context, to *metapb.VolumeRow, wants []obje
 	defer r.mu.Unlock()
 	if r.outdated.Swap(false) || time.Since(r.absentSince) > rescueRetry {
 		r.closeLocked()
-		r.absent, r.absentSince = map[repo.Key]bool{}, time.Now()
+		r.absent, r.absentSince = map[backuprepo.Key]bool{}, time.Now()
 		r.erased = map[wantedAt]bool{}
 	}
 	for i, want := range wants {
 		if r.erased[wantedAt{want.ID, to.Number}] {
 			continue
 		}
-		blob, err := s.readLost(ctx, repo.KeyOf(want.ID))
+		blob, err := s.readLost(ctx, backuprepo.KeyOf(want.ID))
 		if err != nil {
 			s.Log.Warn("cannot look for lost data in the backup repository", zap.Error(err))
 			r.closeLocked()
@@ -83,7 +83,7 @@ func (s *Service) Rescue(ctx context.Context, to *metapb.VolumeRow, wants []obje
 }
 
 // readLost returns nil if no backup has the blob. The caller must hold rescuer.mu.
-func (s *Service) readLost(ctx context.Context, key repo.Key) (blob []byte, err error) {
+func (s *Service) readLost(ctx context.Context, key backuprepo.Key) (blob []byte, err error) {
 	r := &s.rescuer
 	if r.absent[key] {
 		return nil, nil
@@ -94,7 +94,7 @@ func (s *Service) readLost(ctx context.Context, key repo.Key) (blob []byte, err 
 		}
 		m, err := Select(ctx, r.repository, "")
 		if err != nil { // ReadAnyCopies tries the other backups
-			m = new(repo.Manifest)
+			m = new(backuprepo.Manifest)
 		}
 		r.newest = r.repository.Index(m)
 		r.closing = time.AfterFunc(rescueOpenFor, r.close)
@@ -104,7 +104,7 @@ func (s *Service) readLost(ctx context.Context, key repo.Key) (blob []byte, err 
 		return nil, err
 	}
 	entry.Key = key
-	blobs, err := r.repository.ReadAnyCopies(ctx, []repo.Entry{entry}, new([]byte))
+	blobs, err := r.repository.ReadAnyCopies(ctx, []backuprepo.Entry{entry}, new([]byte))
 	if err != nil {
 		return nil, err
 	}

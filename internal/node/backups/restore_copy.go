@@ -9,7 +9,7 @@ import (
 	"encoding/hex"
 	"time"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/digest"
 	"minikv/internal/errs"

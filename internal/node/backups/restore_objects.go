@@ -14,13 +14,13 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
-	"minikv/internal/metaquery"
+	"minikv/internal/meta/metaquery"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 	"minikv/proto/metapb"
 )
 
@@ -29,7 +29,7 @@ const restoresAtOnce = 8
 
 // ObjectRestorer copies objects from a backup into the running store, through a gateway.
 type ObjectRestorer struct {
-	Open    func(context.Context) (*repo.Repository, error)
+	Open    func(context.Context) (*backuprepo.Repository, error)
 	View    func() (ViewOptions, error)
 	Objects *objects.Objects
 	Read    metaquery.ReadFunc // reads the metadata of the running store

@@ -9,7 +9,7 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 	"minikv/proto/metapb"
 )
 
@@ -18,7 +18,7 @@ const lackingKeys = " keys of the key ring, which the leader cannot unlock"
 
 // completeRingKeys takes the keys of the key ring that m lacks from the other backups, and updates
 // m.Lacks. d is the database of m.
-func completeRingKeys(ctx context.Context, r *repo.Repository, m *repo.Manifest, d database) error {
+func completeRingKeys(ctx context.Context, r *backuprepo.Repository, m *backuprepo.Manifest, d database) error {
 	var outer meta.Outer
 	err := d(func(db *kv.DB) (err error) {
 		outer, err = meta.OuterOf(db)
@@ -51,7 +51,7 @@ func completeRingKeys(ctx context.Context, r *repo.Repository, m *repo.Manifest,
 }
 
 // copyRingKeys adds the keys of another backup that m lacks.
-func copyRingKeys(ctx context.Context, r *repo.Repository, from repo.Backup, m *repo.Manifest, d database) error {
+func copyRingKeys(ctx context.Context, r *backuprepo.Repository, from backuprepo.Backup, m *backuprepo.Manifest, d database) error {
 	other, err := r.Manifest(ctx, from.Manifest)
 	if errs.Is(err, errs.Corrupt) {
 		return nil

@@ -9,8 +9,8 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/throttle"
 )
 
 // tickEvery is how often the Service checks whether it leads, and whether a backup is due.
@@ -24,7 +24,7 @@ const (
 )
 
 // retryPause is the pause after a backup has failed, or the repository could not be read.
-var retryPause = pace.Backoff{First: 5 * time.Second, Max: 15 * time.Minute}
+var retryPause = throttle.Backoff{First: 5 * time.Second, Max: 15 * time.Minute}
 
 // Run makes the scheduled backups whenever this node leads, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
@@ -37,12 +37,12 @@ func (s *Service) Run(ctx context.Context) {
 		// Other leaders may change the repository. A requested backup can outlast the term, so what it
 		// learns afterwards is forgotten too.
 		s.learn(func(k *knowledge) { *k = knowledge{} })
-		_ = pace.Sleep(ctx, tickEvery) // the loop checks ctx
+		_ = throttle.Sleep(ctx, tickEvery) // the loop checks ctx
 	}
 }
 
 func (s *Service) lead(ctx context.Context) {
-	for ; ctx.Err() == nil; _ = pace.Sleep(ctx, s.untilCheck()) {
+	for ; ctx.Err() == nil; _ = throttle.Sleep(ctx, s.untilCheck()) {
 		k, running := s.snapshot()
 		next, scheduled := s.next(&k)
 		switch {
@@ -64,7 +64,7 @@ func (s *Service) untilCheck() time.Duration {
 	if !k.read || dueSoon {
 		return tickEvery
 	}
-	return pace.Align(time.Second)
+	return throttle.Align(time.Second)
 }
 
 // next returns when the next backup is due, and reports whether there is a schedule.
@@ -101,7 +101,7 @@ func (s *Service) noteUsable(ctx context.Context, err error) {
 	}
 	s.learn(func(k *knowledge) {
 		// An outage says nothing about the backups, but these errors do.
-		if errors.Is(err, repo.ErrNoRepository) || errs.Is(err, errs.Corrupt) {
+		if errors.Is(err, backuprepo.ErrNoRepository) || errs.Is(err, errs.Corrupt) {
 			k.contents = contents{}
 		}
 		switch {

@@ -1,5 +1,5 @@
-// Package backups backs up a running store to a repository, and restores it. Package internal/repo
-// has the repository's format.
+// Package backups backs up a running store to a repository, and restores it. Package
+// internal/storage/backuprepo has the repository's format.
 //
 // Every node with a coordinator has a [Service], which acts while that coordinator leads. Begin
 // with backup.go, which makes a backup in passes, and load.go, which copies one to a new store.
@@ -28,12 +28,12 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/payload"
 	"minikv/internal/config"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/node/disks"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
-	"minikv/internal/repo/target"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/storage/backuprepo/target"
 	"minikv/proto/metapb"
 )
 
@@ -69,8 +69,8 @@ type Volumes interface {
 type Service struct {
 	Options
 	settings *config.Backup
-	busy     chan struct{} // a lock for everything that writes to the repository or loads from it
-	loaded   *repo.Backup  // the backup whose metadata is in the coordinator's scratch directory
+	busy     chan struct{}      // a lock for everything that writes to the repository or loads from it
+	loaded   *backuprepo.Backup // the backup whose metadata is in the coordinator's scratch directory
 
 	rescuer rescuer
 
@@ -115,18 +115,18 @@ func (s *Service) tryLock() bool {
 func (s *Service) unlock() { <-s.busy }
 
 // Open opens the repository of the settings, for a program that has no store.
-func Open(ctx context.Context, settings *config.Backup, access target.Access) (*repo.Repository, error) {
+func Open(ctx context.Context, settings *config.Backup, access target.Access) (*backuprepo.Repository, error) {
 	return (&Service{Options: Options{Access: access}, settings: settings}).open(ctx)
 }
 
 // open reads the passphrase each time, so that a backup fails if the file no longer opens the
 // repository. The operator would otherwise learn that only from a restore.
-func (s *Service) open(ctx context.Context) (*repo.Repository, error) {
+func (s *Service) open(ctx context.Context) (*backuprepo.Repository, error) {
 	t, passphrase, err := s.openTarget(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r, err := repo.Open(ctx, t, passphrase)
+	r, err := backuprepo.Open(ctx, t, passphrase)
 	if err != nil {
 		t.Close()
 	}
@@ -138,7 +138,7 @@ func (s *Service) openTarget(ctx context.Context) (t target.Target, passphrase s
 		return nil, "", errs.E("", errs.InvalidRequest, "no repository is configured: start the server, or every coordinator of a cluster, "+
 			"with backup.to and backup.password-file")
 	}
-	if passphrase, err = repo.ReadPassphrase(s.settings.PasswordFile); err != nil {
+	if passphrase, err = backuprepo.ReadPassphrase(s.settings.PasswordFile); err != nil {
 		return nil, "", err
 	}
 	if t, err = target.Open(ctx, s.settings.To, s.Access); err == nil && s.Wrap != nil {
@@ -183,7 +183,7 @@ func (s *Service) checkOutside(ctx context.Context, t target.Target) error {
 	if errs.Is(check("-"), errs.NoSuchBucket) {
 		return nil
 	}
-	return repo.Probe(ctx, t, check)
+	return backuprepo.Probe(ctx, t, check)
 }
 
 // IsInside reports whether path is the directory dir, or below it.
@@ -202,12 +202,12 @@ func resolved(path string) string {
 
 func (s *Service) cluster() *metapb.ClusterRow { return s.Coordinator.LastLayout().GetCluster() }
 
-func positionOf(c *metapb.ClusterRow, p *metapb.LogPosition) repo.Position {
-	return repo.Position{Cluster: hex.EncodeToString(c.GetId()), Timeline: p.GetTimeline(), Index: p.GetIndex()}
+func positionOf(c *metapb.ClusterRow, p *metapb.LogPosition) backuprepo.Position {
+	return backuprepo.Position{Cluster: hex.EncodeToString(c.GetId()), Timeline: p.GetTimeline(), Index: p.GetIndex()}
 }
 
 // position returns the store's current position, or an error if it cannot own a repository.
-func (s *Service) position(ctx context.Context) (repo.Position, error) {
+func (s *Service) position(ctx context.Context) (backuprepo.Position, error) {
 	now, _, err := s.Coordinator.Position(ctx)
 	c := s.cluster()
 	switch {
@@ -222,7 +222,7 @@ func (s *Service) position(ctx context.Context) (repo.Position, error) {
 
 // inPast reports whether the store has passed through the state at p. A restored store shares the
 // past of its backup.
-func (s *Service) inPast(ctx context.Context, p repo.Position) (bool, error) {
+func (s *Service) inPast(ctx context.Context, p backuprepo.Position) (bool, error) {
 	_, lost, err := s.Coordinator.Position(ctx, &metapb.LogPosition{Timeline: p.Timeline, Index: p.Index})
 	return !lost, err
 }
@@ -238,7 +238,7 @@ func needsAdoption(format string, args ...any) error {
 
 // ownedState reads the repository, and checks that this store may write to it. An empty or
 // rolled-back store would otherwise replace the good backups with its own.
-func (s *Service) ownedState(ctx context.Context, r *repo.Repository) (*repo.State, repo.Position, error) {
+func (s *Service) ownedState(ctx context.Context, r *backuprepo.Repository) (*backuprepo.State, backuprepo.Position, error) {
 	now, err := s.position(ctx)
 	if err != nil {
 		return nil, now, err
@@ -252,7 +252,7 @@ func (s *Service) ownedState(ctx context.Context, r *repo.Repository) (*repo.Sta
 }
 
 // checkOwner returns an adoptionError unless the store at the position now owns the repository.
-func (s *Service) checkOwner(ctx context.Context, r *repo.Repository, state *repo.State, now repo.Position) error {
+func (s *Service) checkOwner(ctx context.Context, r *backuprepo.Repository, state *backuprepo.State, now backuprepo.Position) error {
 	if state.HeadErr != nil {
 		return needsAdoption("the list of backups in %s cannot be read, because %s. "+
 			"Any holds are lost with it: adopt with backup.every off, and hold those backups again", r, errs.Plain(state.HeadErr))
@@ -291,7 +291,7 @@ func (s *Service) init(ctx context.Context, q *ops.RepoInitRequest, _ ops.Progre
 	if err := s.checkOutside(ctx, t); err != nil {
 		return nil, err
 	}
-	err = repo.Init(ctx, t, repo.InitOptions{
+	err = backuprepo.Init(ctx, t, backuprepo.InitOptions{
 		Passphrase: passphrase, Owner: owner, Now: s.Now(), SingleWriter: q.SingleWriter, Lock: s.settings.Lock, KeyMemory: s.KeyMemory,
 	})
 	if err != nil {
@@ -346,7 +346,7 @@ func (s *Service) hold(ctx context.Context, q *ops.RepoHoldRequest, _ ops.Progre
 	return new(describe(b)), nil
 }
 
-func (s *Service) takeOver(ctx context.Context, r *repo.Repository, owner repo.Position, force bool) error {
+func (s *Service) takeOver(ctx context.Context, r *backuprepo.Repository, owner backuprepo.Position, force bool) error {
 	state, err := r.State(ctx)
 	if err != nil {
 		return err
@@ -362,7 +362,7 @@ func (s *Service) takeOver(ctx context.Context, r *repo.Repository, owner repo.P
 
 // checkHasNewest returns an error unless this store has passed through the state of the newest
 // backup. Otherwise, that backup may be the only copy of some data, or its store may still run.
-func (s *Service) checkHasNewest(ctx context.Context, state *repo.State) error {
+func (s *Service) checkHasNewest(ctx context.Context, state *backuprepo.State) error {
 	for _, b := range slices.Backward(state.Backups) {
 		if b.Time.IsZero() { // its manifest cannot be read
 			continue

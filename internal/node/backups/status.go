@@ -13,9 +13,9 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 	"minikv/internal/telemetry"
+	"minikv/internal/throttle"
 )
 
 // knowledge is what a leader has learned about the repository during its term.
@@ -24,7 +24,7 @@ type knowledge struct {
 
 	unusable error // why the repository cannot be opened or written to
 	failure  error // why the last backup has failed
-	upkeep   error // see repo.Committed
+	upkeep   error // see backuprepo.Committed
 	pause    time.Duration
 	retryAt  time.Time
 }
@@ -72,7 +72,7 @@ func (s *Service) snapshot() (knowledge, *ops.RepoProgress) {
 
 // activity is a running backup or load.
 type activity struct {
-	repo.Counts
+	backuprepo.Counts
 	step  atomic.Value // a string
 	total atomic.Int64
 	// send passes an event to the client. It may be called concurrently.
@@ -94,7 +94,7 @@ func (s *Service) perform(ctx context.Context, progress ops.Progress, f func(con
 	defer reports.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var sending pace.Mutex
+	var sending throttle.Mutex
 	a := &activity{send: func(e ops.RepoEvent) error {
 		sending.Lock()
 		defer sending.Unlock()
@@ -102,7 +102,7 @@ func (s *Service) perform(ctx context.Context, progress ops.Progress, f func(con
 	}}
 	a.step.Store("reading the repository")
 	reports.Go(func() {
-		for pace.Sleep(ctx, ops.ProgressEvery) == nil {
+		for throttle.Sleep(ctx, ops.ProgressEvery) == nil {
 			if _, running := s.snapshot(); running != nil && a.send(ops.RepoEvent{Progress: running}) != nil {
 				cancel()
 			}

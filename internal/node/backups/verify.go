@@ -7,7 +7,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 	"minikv/internal/vfs"
 )
 
@@ -20,7 +20,7 @@ type VerifyOptions struct {
 	FS      vfs.FS
 	Scratch string
 	// Started is called once, with the source of the progress and the bytes of the repository.
-	Started func(c *repo.Checker, bytes int64)
+	Started func(c *backuprepo.Checker, bytes int64)
 	Report  func(Finding) error
 }
 
@@ -52,13 +52,13 @@ type VerifiedBackup struct {
 // verifier is the state of Verify.
 type verifier struct {
 	VerifyOptions
-	repository *repo.Repository
-	checker    *repo.Checker
+	repository *backuprepo.Repository
+	checker    *backuprepo.Checker
 	reported   map[string]bool
 }
 
 // Verify checks a repository, and changes nothing in it. A store may write to it meanwhile.
-func Verify(ctx context.Context, r *repo.Repository, o VerifyOptions) (*Verified, error) {
+func Verify(ctx context.Context, r *backuprepo.Repository, o VerifyOptions) (*Verified, error) {
 	state, err := r.State(ctx)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func Verify(ctx context.Context, r *repo.Repository, o VerifyOptions) (*Verified
 		if err != nil {
 			return nil, err
 		}
-		backups = []repo.Backup{{Manifest: file}}
+		backups = []backuprepo.Backup{{Manifest: file}}
 	}
 	v := &verifier{VerifyOptions: o, repository: r, checker: r.NewChecker(state, o.Deep), reported: map[string]bool{}}
 	o.Started(v.checker, state.Bytes())
@@ -111,7 +111,7 @@ func (v *verifier) reportFiles(damage []error) error {
 }
 
 // verifyBackup returns nil for a backup that has expired since the verification began.
-func (v *verifier) verifyBackup(ctx context.Context, b repo.Backup) (*VerifiedBackup, error) {
+func (v *verifier) verifyBackup(ctx context.Context, b backuprepo.Backup) (*VerifiedBackup, error) {
 	m, err := v.repository.Manifest(ctx, b.Manifest)
 	if errs.Is(err, errs.Corrupt) {
 		return v.reportUnrestorable(ctx, b, []error{err})
@@ -149,7 +149,7 @@ func (v *verifier) verifyBackup(ctx context.Context, b repo.Backup) (*VerifiedBa
 	return found, v.reportFiles(slices.Concat(damage, unlocked))
 }
 
-func (v *verifier) reportUnrestorable(ctx context.Context, b repo.Backup, damage []error) (*VerifiedBackup, error) {
+func (v *verifier) reportUnrestorable(ctx context.Context, b backuprepo.Backup, damage []error) (*VerifiedBackup, error) {
 	if v.hasExpired(ctx, b) {
 		return nil, nil
 	}
@@ -157,15 +157,15 @@ func (v *verifier) reportUnrestorable(ctx context.Context, b repo.Backup, damage
 	return &VerifiedBackup{RepoBackupInfo: describe(&b), Unrestorable: true}, v.reportFiles(damage)
 }
 
-func (v *verifier) hasExpired(ctx context.Context, b repo.Backup) bool {
+func (v *verifier) hasExpired(ctx context.Context, b backuprepo.Backup) bool {
 	state, err := v.repository.State(ctx)
 	return err == nil && v.Backup == "" && state.HeadErr == nil &&
-		!slices.ContainsFunc(state.Backups, func(kept repo.Backup) bool { return kept.ID() == b.ID() })
+		!slices.ContainsFunc(state.Backups, func(kept backuprepo.Backup) bool { return kept.ID() == b.ID() })
 }
 
 // reportObjects looks for every blob of a backup as a restore would, and reports the objects that
 // need one that is missing or damaged.
-func (v *verifier) reportObjects(ctx context.Context, m *repo.Manifest) (int64, error) {
+func (v *verifier) reportObjects(ctx context.Context, m *backuprepo.Manifest) (int64, error) {
 	defer v.FS.RemoveAll(v.Scratch)
 	db, err := extract(ctx, v.repository, m, v.FS, v.Scratch)
 	if err != nil {

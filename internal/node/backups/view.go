@@ -11,15 +11,15 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
 	"minikv/gateway"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/memlimit"
 	"minikv/internal/object"
-	"minikv/internal/pace"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
+	"minikv/internal/throttle"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -45,7 +45,7 @@ type ViewOptions struct {
 }
 
 // OpenView returns a View of a backup.
-func OpenView(ctx context.Context, r *repo.Repository, m *repo.Manifest, o ViewOptions) (_ *View, err error) {
+func OpenView(ctx context.Context, r *backuprepo.Repository, m *backuprepo.Manifest, o ViewOptions) (_ *View, err error) {
 	v := &View{AccessKey: rand.Text()[:20], SecretKey: rand.Text() + rand.Text()[:14]}
 	if v.db, err = extract(ctx, r, m, o.FS, o.Scratch); err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ type readOnlyMetadata struct {
 	layout  *metapb.Layout
 }
 
-func newReadOnlyMetadata(ctx context.Context, db *kv.DB, m *repo.Manifest, ring *keyring.Ring) (*readOnlyMetadata, error) {
+func newReadOnlyMetadata(ctx context.Context, db *kv.DB, m *backuprepo.Manifest, ring *keyring.Ring) (*readOnlyMetadata, error) {
 	outer, err := meta.OuterOf(db)
 	if err != nil {
 		return nil, err
@@ -166,28 +166,28 @@ const cachedBlobs = 64
 
 // repositoryVolume implements objects.Volumes, and its only volume.
 type repositoryVolume struct {
-	repository *repo.Repository
+	repository *backuprepo.Repository
 	reads      chan struct{} // limits the running reads to the size of the cache, since each holds a blob
 
-	mu    pace.Mutex
-	index *repo.Index
+	mu    throttle.Mutex
+	index *backuprepo.Index
 	cache []*cachedBlob // oldest first
 }
 
-func newRepositoryVolume(r *repo.Repository, m *repo.Manifest) *repositoryVolume {
+func newRepositoryVolume(r *backuprepo.Repository, m *backuprepo.Manifest) *repositoryVolume {
 	blobs := max(memlimit.Cap(cachedBlobs, 32<<20), 2)
 	return &repositoryVolume{repository: r, index: r.Index(m), reads: make(chan struct{}, blobs)}
 }
 
 type cachedBlob struct {
-	entry repo.Entry
-	mu    pace.Mutex
+	entry backuprepo.Entry
+	mu    throttle.Mutex
 	data  []byte
 }
 
 func (v *repositoryVolume) Volume(uint32) (objects.Volume, bool) { return v, true }
 
-func (v *repositoryVolume) find(ctx context.Context, key repo.Key) (*cachedBlob, error) {
+func (v *repositoryVolume) find(ctx context.Context, key backuprepo.Key) (*cachedBlob, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if i := slices.IndexFunc(v.cache, func(b *cachedBlob) bool { return b.entry.Key == key }); i >= 0 {
@@ -212,14 +212,14 @@ func (v *repositoryVolume) ReadAt(ctx context.Context, id object.BlobID, dst []b
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	b, err := v.find(ctx, repo.KeyOf(id))
+	b, err := v.find(ctx, backuprepo.KeyOf(id))
 	if err != nil {
 		return 0, err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.data == nil {
-		blobs, err := v.repository.ReadAnyCopies(ctx, []repo.Entry{b.entry}, new([]byte))
+		blobs, err := v.repository.ReadAnyCopies(ctx, []backuprepo.Entry{b.entry}, new([]byte))
 		if err != nil || blobs[0] == nil {
 			return 0, cmp.Or(err, errs.E("", errs.Corrupt, "no backup has an intact copy of this data"))
 		}

@@ -9,7 +9,7 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/gateway/keyring"
 	"minikv/internal/errs"
-	"minikv/internal/repo"
+	"minikv/internal/storage/backuprepo"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -26,7 +26,7 @@ func TestViewWritesNothingAfterFailedTransplant(t *testing.T) {
 	require.NoError(t, b.Set(objectKey, []byte{0xff})) // not a valid row
 	require.NoError(t, b.Commit())
 
-	_, err = newReadOnlyMetadata(t.Context(), db, new(repo.Manifest), keyring.New(nil))
+	_, err = newReadOnlyMetadata(t.Context(), db, new(backuprepo.Manifest), keyring.New(nil))
 	require.Equal(t, errs.Corrupt, errs.KindOf(err))
 	stored, _, err := db.Get(nil, bucketKey)
 	require.NoError(t, err)

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"minikv/coordinator"
-	"minikv/coordinator/register"
+	"minikv/coordinator/liveness"
+	"minikv/internal/cluster/leadership"
 	"minikv/internal/config"
-	"minikv/internal/leadership"
 	"minikv/internal/telemetry"
 	"minikv/proto/metapb"
 )
@@ -73,7 +73,7 @@ func nodeSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
 	up, down := map[string]int{}, map[string]int{}
 	for _, k := range known.Nodes {
 		for _, role := range k.Info.GetRoles() {
-			if k.SilentMs < register.NodeUp.Milliseconds() {
+			if k.SilentMs < liveness.NodeUp.Milliseconds() {
 				up[role]++
 			} else {
 				down[role]++

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
-	"minikv/internal/pairing"
+	"minikv/internal/meta/pairing"
 	"minikv/internal/telemetry"
 	"minikv/proto/metapb"
 )

@@ -1,12 +1,12 @@
 package collectors
 
 import (
-	"minikv/internal/links"
+	"minikv/internal/cluster/linkprobe"
 	"minikv/internal/telemetry"
 )
 
 // Links returns the metrics of a cluster node's links, sync time and followers.
-func Links(m *links.Monitor, node string) (out []telemetry.Sample) {
+func Links(m *linkprobe.Monitor, node string) (out []telemetry.Sample) {
 	p := m.Picture()
 	for _, l := range p.Links() {
 		if l.From != node {

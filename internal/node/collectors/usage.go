@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"minikv/coordinator"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 	"minikv/internal/telemetry"
 	"minikv/proto/metapb"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/disks"
+	"minikv/internal/node/disks"
 	"minikv/internal/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"minikv/internal/errs"
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 	"minikv/internal/vfs"
 )
 
@@ -34,7 +34,7 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	} else if b, readErr := d.read(credentialsName); readErr != nil {
 		err = readErr
 	} else {
-		err = json.Unmarshal(saved.Text(b), &c) // the disk set has already validated the file
+		err = json.Unmarshal(textenc.Text(b), &c) // the disk set has already validated the file
 	}
 	if err == nil || !vfs.IsNotExist(err) {
 		return c, false, errs.Wrap("datadir.Credentials", err)
@@ -96,7 +96,7 @@ func readCredentials(fs vfs.FS, name string) (c Credentials, err error) {
 	if err != nil {
 		return c, err
 	}
-	if json.Unmarshal(saved.Text(b), &c) != nil || c.AccessKey == "" || c.SecretKey == "" {
+	if json.Unmarshal(textenc.Text(b), &c) != nil || c.AccessKey == "" || c.SecretKey == "" {
 		return Credentials{}, errs.E("", errs.Corrupt, "%s is damaged: remove it to generate new credentials, or set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name)
 	}
 	if st, err := fs.Stat(name); err == nil && !isPrivate(st) {

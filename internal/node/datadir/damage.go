@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"minikv/internal/disks"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
+	"minikv/internal/node/disks"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 )
 

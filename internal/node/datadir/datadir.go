@@ -50,9 +50,9 @@ import (
 	"time"
 
 	"minikv/internal/buildinfo"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
+	"minikv/internal/node/disks"
+	"minikv/internal/storage/integrity"
 	"minikv/internal/vfs"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/node/disks"
 	"minikv/internal/vfs"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"minikv/coordinator/consensus"
-	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/node/disks"
 	"minikv/internal/vfs"
 )
 

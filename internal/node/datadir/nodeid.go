@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"minikv/internal/errs"
-	"minikv/internal/integrity"
+	"minikv/internal/storage/integrity"
 )
 
 const (

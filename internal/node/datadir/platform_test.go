@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/node/disks"
 	"minikv/internal/vfs"
 )
 

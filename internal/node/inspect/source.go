@@ -12,12 +12,12 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"minikv/coordinator/backup"
+	"minikv/coordinator/backupfile"
 	"minikv/coordinator/consensus"
 	"minikv/coordinator/kv"
 	"minikv/coordinator/meta"
-	"minikv/internal/disks"
-	"minikv/internal/scratch"
+	"minikv/internal/node/disks"
+	"minikv/internal/node/tempdir"
 	"minikv/internal/vfs"
 )
 
@@ -30,7 +30,7 @@ type Source struct {
 
 	node    *consensus.Offline // nil for a backup
 	lock    io.Closer          // nil outside a data directory
-	scratch *scratch.Dir
+	scratch *tempdir.Dir
 	db      *kv.DB
 }
 
@@ -102,8 +102,8 @@ func (fs symlinkFS) OpenFile(name string, flag int, perm os.FileMode) (vfs.File,
 // Load builds the rows in a temporary directory. Those of a node include every entry of its log.
 // It must be called once before Rows, Align or Diff.
 func (s *Source) Load(ctx context.Context) (err error) {
-	defer func() { err = scratch.Explain(err) }()
-	if s.scratch, err = scratch.New(os.TempDir(), scratch.Metadata); err != nil {
+	defer func() { err = tempdir.Explain(err) }()
+	if s.scratch, err = tempdir.New(os.TempDir(), tempdir.Metadata); err != nil {
 		return err
 	}
 	if err := os.Mkdir(s.scratch.Content(), 0o700); err != nil {
@@ -130,7 +130,7 @@ func (s *Source) unpackBackup() (*kv.DB, error) {
 		return nil, err
 	}
 	defer f.Close()
-	r, err := backup.NewReader(f)
+	r, err := backupfile.NewReader(f)
 	if err != nil {
 		return nil, err
 	}

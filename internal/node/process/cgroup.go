@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -65,7 +65,7 @@ const resizeCheckInterval = 15 * time.Second
 // FollowResizes repeats LimitMemory and SpareProcessor when the container's limits change, until
 // ctx ends. Caches keep the sizes that they got at the start.
 func FollowResizes(ctx context.Context, memoryLimit int64, log *zap.Logger) {
-	for quotas := cpuQuotas(ownCgroups, cgroupRoot); pace.Sleep(ctx, resizeCheckInterval) == nil; {
+	for quotas := cpuQuotas(ownCgroups, cgroupRoot); throttle.Sleep(ctx, resizeCheckInterval) == nil; {
 		LimitMemory(memoryLimit, log)
 		if now := cpuQuotas(ownCgroups, cgroupRoot); now != quotas {
 			quotas = now

@@ -12,14 +12,14 @@ import (
 
 	"go.uber.org/zap"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/config"
 	"minikv/internal/errs"
-	"minikv/internal/pace"
-	"minikv/internal/space"
+	"minikv/internal/storage/space"
+	"minikv/internal/throttle"
 )
 
 // Store holds the gateway's services through which a Worker applies a plan, acting as root.
@@ -48,7 +48,7 @@ type Worker struct {
 	plan        *Plan
 	differences atomic.Pointer[[]difference]
 
-	applying  pace.Mutex // guards the fields below
+	applying  throttle.Mutex // guards the fields below
 	resources []*resource
 	// unrecorded has the results of steps that were taken, but could not be recorded yet.
 	unrecorded map[itemID]func(*entry)

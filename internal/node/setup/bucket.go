@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"

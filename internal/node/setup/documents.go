@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam/anonymous"
+	"minikv/gateway/auth/publicaccess"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/object"
 )
 
@@ -31,14 +31,14 @@ func (w *Worker) documents(b *Bucket) (all []*item) {
 }
 
 // storedDocuments returns the documents of a bucket that root owns.
-func (w *Worker) storedDocuments(ctx context.Context, bucket string) (documents.Set, error) {
+func (w *Worker) storedDocuments(ctx context.Context, bucket string) (bucketconfig.Set, error) {
 	if _, err := w.ownBucket(ctx, bucket); err != nil {
 		return nil, err
 	}
 	return w.Objects.Documents(ctx, serviceAsk(bucket))
 }
 
-func textOf(d documents.Document) []byte {
+func textOf(d bucketconfig.Document) []byte {
 	if d == nil {
 		return nil
 	}
@@ -47,7 +47,7 @@ func textOf(d documents.Document) []byte {
 
 // editDocument replaces a document by the result of edit, or removes it if that is nil. It fails
 // with a transient error if somebody else changes the document meanwhile.
-func (w *Worker) editDocument(ctx context.Context, bucket, name string, edit func(documents.Document) (documents.Document, error)) error {
+func (w *Worker) editDocument(ctx context.Context, bucket, name string, edit func(bucketconfig.Document) (bucketconfig.Document, error)) error {
 	set, err := w.storedDocuments(ctx, bucket)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (w *Worker) editDocument(ctx context.Context, bucket, name string, edit fun
 	if err != nil || slices.Equal(textOf(next), textOf(set[name])) {
 		return err
 	}
-	t := documents.TypeOf(name)
+	t := bucketconfig.TypeOf(name)
 	action, line := t.Write, name+" set"
 	if next == nil {
 		action, line = t.Remove(), name+" removed"
@@ -65,7 +65,7 @@ func (w *Worker) editDocument(ctx context.Context, bucket, name string, edit fun
 	if err != nil {
 		return err
 	}
-	if p, ok := next.(*documents.Policy); ok {
+	if p, ok := next.(*bucketconfig.Policy); ok {
 		if p.IDs, err = w.Identities.Bind(ctx, p.Policy); err != nil {
 			return err
 		}
@@ -82,13 +82,13 @@ func (w *Worker) withdrawDocument(ctx context.Context, e *entry, isBucketDeclare
 	case !e.Granted:
 		return nil
 	case e.Property == propertyPublic:
-		return w.setPublic(ctx, e.Name, anonymous.Mode{}, "")
+		return w.setPublic(ctx, e.Name, publicaccess.Mode{}, "")
 	case e.Property == propertyPolicy:
 		return w.replaceStatements(ctx, e.Name, nil, func(s statement) bool {
 			return strings.Contains(e.Value, s.digest) && (isBucketDeclared || !s.denies)
 		})
 	}
-	return w.editDocument(ctx, e.Name, e.Property, func(stored documents.Document) (documents.Document, error) {
+	return w.editDocument(ctx, e.Name, e.Property, func(stored bucketconfig.Document) (bucketconfig.Document, error) {
 		return replaceElements(e.Property, stored, nil, e.Value)
 	})
 }
@@ -101,7 +101,7 @@ type statement struct {
 }
 
 // statementsOf returns the statements of a valid policy, which may be nil, and its other elements.
-func statementsOf(d documents.Document) (all []statement, elements map[string]json.RawMessage) {
+func statementsOf(d bucketconfig.Document) (all []statement, elements map[string]json.RawMessage) {
 	if json.Unmarshal(textOf(d), &elements) != nil {
 		return nil, nil
 	}
@@ -117,7 +117,7 @@ func statementsOf(d documents.Document) (all []statement, elements map[string]js
 	return all, elements
 }
 
-func digestsOf(d documents.Document) (digests []string) {
+func digestsOf(d bucketconfig.Document) (digests []string) {
 	all, _ := statementsOf(d)
 	for _, s := range all {
 		digests = append(digests, s.digest)
@@ -152,8 +152,8 @@ func (w *Worker) hasHadDocuments(ctx context.Context, bucket string) bool {
 
 // replaceStatements removes some statements from a bucket's policy, and adds those of declared,
 // which may be nil.
-func (w *Worker) replaceStatements(ctx context.Context, bucket string, declared documents.Document, removes func(statement) bool) error {
-	return w.editDocument(ctx, bucket, propertyPolicy, func(stored documents.Document) (documents.Document, error) {
+func (w *Worker) replaceStatements(ctx context.Context, bucket string, declared bucketconfig.Document, removes func(statement) bool) error {
+	return w.editDocument(ctx, bucket, propertyPolicy, func(stored bucketconfig.Document) (bucketconfig.Document, error) {
 		old, elements := statementsOf(stored)
 		kept := slices.DeleteFunc(slices.Clone(old), removes)
 		switch {
@@ -169,7 +169,7 @@ func (w *Worker) replaceStatements(ctx context.Context, bucket string, declared 
 		}
 		elements["Statement"], _ = json.Marshal(texts) // This cannot fail, because all values come from JSON.
 		text, _ := json.Marshal(elements)
-		return documents.TypeOf(propertyPolicy).Parse(text)
+		return bucketconfig.TypeOf(propertyPolicy).Parse(text)
 	})
 }
 
@@ -181,11 +181,11 @@ func (w *Worker) publicAccess(b *Bucket) *item {
 		if err != nil {
 			return absent, ignoreMissing(err)
 		}
-		if w.KeepImportedPrivate && set[documents.ImportRecordName] != nil {
+		if w.KeepImportedPrivate && set[bucketconfig.ImportRecordName] != nil {
 			return equal, nil
 		}
 		it.grants = w.hasHadDocuments(ctx, b.Name)
-		grants, err := anonymous.Parse(b.Name, "", string(textOf(set[propertyPolicy])))
+		grants, err := publicaccess.Parse(b.Name, "", string(textOf(set[propertyPolicy])))
 		if err != nil {
 			return different, err
 		}
@@ -200,15 +200,15 @@ func (w *Worker) publicAccess(b *Bucket) *item {
 }
 
 // asIn060 returns what release 0.6.0 has stored for the same words.
-func asIn060(m anonymous.Mode) anonymous.Mode {
+func asIn060(m publicaccess.Mode) publicaccess.Mode {
 	m.List = m.List || m.Download
 	m.Delete = m.Delete || m.Upload
 	return m
 }
 
 // withoutRevoked removes the words from m that the earlier declaration had, and stored lacks.
-func withoutRevoked(m, stored anonymous.Mode, earlier string) anonymous.Mode {
-	declared, _ := anonymous.ParseMode(earlier) // It is empty if there was none.
+func withoutRevoked(m, stored publicaccess.Mode, earlier string) publicaccess.Mode {
+	declared, _ := publicaccess.ParseMode(earlier) // It is empty if there was none.
 	m.Download = m.Download && (stored.Download || !declared.Download)
 	m.List = m.List && (stored.List || !declared.List)
 	m.Upload = m.Upload && (stored.Upload || !declared.Upload)
@@ -216,9 +216,9 @@ func withoutRevoked(m, stored anonymous.Mode, earlier string) anonymous.Mode {
 	return m
 }
 
-func (w *Worker) setPublic(ctx context.Context, bucket string, declared anonymous.Mode, earlier string) error {
-	return w.editDocument(ctx, bucket, propertyPolicy, func(stored documents.Document) (documents.Document, error) {
-		grants, err := anonymous.Parse(bucket, "", string(textOf(stored)))
+func (w *Worker) setPublic(ctx context.Context, bucket string, declared publicaccess.Mode, earlier string) error {
+	return w.editDocument(ctx, bucket, propertyPolicy, func(stored bucketconfig.Document) (bucketconfig.Document, error) {
+		grants, err := publicaccess.Parse(bucket, "", string(textOf(stored)))
 		if err != nil {
 			return nil, err
 		}
@@ -230,7 +230,7 @@ func (w *Worker) setPublic(ctx context.Context, bucket string, declared anonymou
 		if err != nil || text == "" {
 			return nil, err
 		}
-		return documents.TypeOf(propertyPolicy).Parse([]byte(text))
+		return bucketconfig.TypeOf(propertyPolicy).Parse([]byte(text))
 	})
 }
 

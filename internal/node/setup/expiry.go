@@ -7,17 +7,17 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/errs"
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
 // checkExpiry refuses lifecycle rules that would delete existing objects sooner than the stored
 // rules do.
-func (w *Worker) checkExpiry(ctx context.Context, bucket string, stored, declared documents.Document) error {
+func (w *Worker) checkExpiry(ctx context.Context, bucket string, stored, declared bucketconfig.Document) error {
 	old := rulesOf(stored)
 	for _, rule := range rulesOf(declared) {
 		for _, noncurrent := range []bool{false, true} {
@@ -45,7 +45,7 @@ func errExpiresSooner(bucket string, rule *lifecycle.Rule, noncurrent bool) erro
 }
 
 // rulesOf returns the enabled rules of a document, which may be nil.
-func rulesOf(d documents.Document) []lifecycle.Rule {
+func rulesOf(d bucketconfig.Document) []lifecycle.Rule {
 	rules, err := lifecycle.Parse(textOf(d))
 	if err != nil {
 		return nil

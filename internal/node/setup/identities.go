@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/iam"
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/identity"
 	"minikv/internal/errs"
 )

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam/anonymous"
+	"minikv/gateway/auth/publicaccess"
+	"minikv/gateway/bucketconfig"
 	"minikv/internal/config"
 	"minikv/proto/metapb"
 )
@@ -54,9 +54,9 @@ type User struct {
 // Bucket is a bucket that root owns, with its configuration.
 type Bucket struct {
 	config.Bucket
-	Public       anonymous.Mode
+	Public       publicaccess.Mode
 	Retention    *metapb.LockDefault // the default retention of new objects, or nil
-	Documents    documents.Set
+	Documents    bucketconfig.Set
 	QuotaBytes   uint64
 	QuotaObjects uint64
 

@@ -6,8 +6,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"minikv/gateway/documents"
-	"minikv/gateway/iam/anonymous"
+	"minikv/gateway/auth/publicaccess"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/s3"
 	"minikv/internal/config"
 	"minikv/proto/metapb"
@@ -23,7 +23,7 @@ const (
 
 func (p *Plan) readBucket(f *file) func(*yaml.Node) {
 	return func(at *yaml.Node) {
-		x := Bucket{Documents: documents.Set{}, source: sourceSetup}
+		x := Bucket{Documents: bucketconfig.Set{}, source: sourceSetup}
 		var name, public string
 		var versioned, locked bool
 		if n := f.resolve(at); n.Kind == yaml.ScalarNode {
@@ -69,19 +69,19 @@ func (p *Plan) add(b Bucket) error {
 		return fmt.Errorf("bucket %q appears twice; allowed: each bucket once, in setup or, with options, in default-buckets", b.Name)
 	}
 	if b.Documents == nil {
-		b.Documents = documents.Set{}
+		b.Documents = bucketconfig.Set{}
 	}
 	if b.Anonymous != "" {
 		if b.Documents["policy"] != nil {
 			return fmt.Errorf("bucket %q: both anonymous and policy are set; allowed: one of them", b.Name)
 		}
 		var err error
-		if b.Public, err = anonymous.ParseMode(b.Anonymous); err != nil {
+		if b.Public, err = publicaccess.ParseMode(b.Anonymous); err != nil {
 			return fmt.Errorf("bucket %q: anonymous: %w", b.Name, err)
 		}
 	}
 	for name, d := range b.Documents {
-		if validator, ok := d.(documents.Choosy); ok {
+		if validator, ok := d.(bucketconfig.Choosy); ok {
 			if err := validator.Suits(b.Name); err != nil {
 				return fmt.Errorf("bucket %q: %s: %s", b.Name, name, s3.ErrorOf(err).Message)
 			}
@@ -98,7 +98,7 @@ func (f *file) document(at *yaml.Node, b *Bucket, name string, text []byte, form
 		f.refuse(at, name, form, nil)
 		return
 	}
-	d, err := documents.TypeOf(name).Parse(text)
+	d, err := bucketconfig.TypeOf(name).Parse(text)
 	switch {
 	case err != nil:
 		f.refuse(at, name, form, err)

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/gateway/documents"
+	"minikv/gateway/bucketconfig"
 	"minikv/gateway/s3"
-	"minikv/internal/lifecycle"
+	"minikv/internal/meta/lifecycle"
 )
 
 const (
@@ -27,7 +27,7 @@ func (w *Worker) ruleDocument(b *Bucket, name string) *item {
 		return compareValues(set[name] != nil, elementDigests(set[name]), it.value), ignoreMissing(err)
 	}
 	it.apply = func(ctx context.Context, e *entry) error {
-		return w.editDocument(ctx, b.Name, name, func(stored documents.Document) (documents.Document, error) {
+		return w.editDocument(ctx, b.Name, name, func(stored bucketconfig.Document) (bucketconfig.Document, error) {
 			if name == documentLifecycle {
 				if err := w.checkExpiry(ctx, b.Name, stored, declared); err != nil {
 					return nil, err
@@ -57,13 +57,13 @@ func digestsOfElements[T any](elements []T) string {
 }
 
 // elementDigests identifies the elements of a document, which may be nil.
-func elementDigests(d documents.Document) string {
+func elementDigests(d bucketconfig.Document) string {
 	switch d := d.(type) {
-	case documents.Lifecycle:
+	case bucketconfig.Lifecycle:
 		return digestsOfElements(d.Rules.Rules)
-	case documents.Tagging:
+	case bucketconfig.Tagging:
 		return digestsOfElements(d)
-	case documents.CORS:
+	case bucketconfig.CORS:
 		return digestsOfElements(d)
 	}
 	return ""
@@ -71,29 +71,29 @@ func elementDigests(d documents.Document) string {
 
 // replaceElements returns stored with the elements of declared in place of those that have the
 // digests earlier. Both documents and the result may be nil.
-func replaceElements(name string, stored, declared documents.Document, earlier string) (documents.Document, error) {
-	var next documents.Document
+func replaceElements(name string, stored, declared bucketconfig.Document, earlier string) (bucketconfig.Document, error) {
+	var next bucketconfig.Document
 	switch stored := stored.(type) {
-	case documents.Lifecycle:
+	case bucketconfig.Lifecycle:
 		var added []lifecycle.Rule
-		if d, ok := declared.(documents.Lifecycle); ok {
+		if d, ok := declared.(bucketconfig.Lifecycle); ok {
 			added = d.Rules.Rules
 		}
 		rules := replace(stored.Rules.Rules, added, earlier, isSameRule)
-		next = documents.Lifecycle{Rules: &lifecycle.Rules{Rules: rules, Smallest: stored.Smallest}}
-	case documents.Tagging:
-		added, _ := declared.(documents.Tagging)
+		next = bucketconfig.Lifecycle{Rules: &lifecycle.Rules{Rules: rules, Smallest: stored.Smallest}}
+	case bucketconfig.Tagging:
+		added, _ := declared.(bucketconfig.Tagging)
 		next = replace(stored, added, earlier, func(a, b s3.Tag) bool { return a.Key == b.Key })
-	case documents.CORS:
-		added, _ := declared.(documents.CORS)
-		next = replace(stored, added, earlier, func(a, b documents.CORSRule) bool { return slices.Equal(a.Origins, b.Origins) })
+	case bucketconfig.CORS:
+		added, _ := declared.(bucketconfig.CORS)
+		next = replace(stored, added, earlier, func(a, b bucketconfig.CORSRule) bool { return slices.Equal(a.Origins, b.Origins) })
 	default:
 		return declared, nil
 	}
 	if elementDigests(next) == "" {
 		return nil, nil
 	}
-	return documents.TypeOf(name).Parse(textOf(next)) // Parse checks the limits.
+	return bucketconfig.TypeOf(name).Parse(textOf(next)) // Parse checks the limits.
 }
 
 // replace returns added, and then those of stored that have neither an earlier digest nor the same

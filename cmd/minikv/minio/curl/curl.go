@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"minikv/internal/buildinfo"
-	"minikv/internal/httpclient"
-	"minikv/internal/pace"
+	"minikv/internal/client/httpclient"
+	"minikv/internal/throttle"
 )
 
 // These are the exit codes of the real curl.
@@ -124,7 +124,7 @@ func (o *options) requestWithRetries(address string) (code int, err error) {
 		ctx, cancel = context.WithTimeout(ctx, seconds(o.seconds))
 		defer cancel()
 	}
-	backoff := pace.Backoff{First: time.Second, Max: 10 * time.Minute}
+	backoff := throttle.Backoff{First: time.Second, Max: 10 * time.Minute}
 	start := time.Now()
 	for i := 0; ; i++ {
 		var retryable bool
@@ -143,7 +143,7 @@ func (o *options) requestWithRetries(address string) (code int, err error) {
 		if o.delay > 0 {
 			wait = seconds(o.delay)
 		}
-		if pace.Sleep(ctx, wait) != nil {
+		if throttle.Sleep(ctx, wait) != nil {
 			return exitTimeout, ctx.Err()
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"minikv/internal/testenv"
+	"minikv/internal/testutil/testenv"
 )
 
 func TestIsLocal(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/internal/saved"
+	"minikv/internal/textenc"
 	"minikv/internal/units"
 )
 
@@ -276,7 +276,7 @@ func (s *session) quota() *cobra.Command {
 
 func readJSONFile(name string) (json.RawMessage, error) {
 	b, err := os.ReadFile(name)
-	if b = saved.Text(b); err == nil && !json.Valid(b) {
+	if b = textenc.Text(b); err == nil && !json.Valid(b) {
 		err = fmt.Errorf("%s is not JSON", name)
 	}
 	return b, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"minikv/gateway/minioadmin"
+	"minikv/internal/minio/minioadmin"
 )
 
 // call is a request to MinIO's admin API.

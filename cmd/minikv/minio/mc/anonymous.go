@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"minikv/gateway/iam/anonymous"
+	"minikv/gateway/auth/publicaccess"
 )
 
 const accessWords = "none, download, upload or public"
@@ -19,7 +19,7 @@ const accessWords = "none, download, upload or public"
 // "policy".
 func (s *session) anonymous() *cobra.Command {
 	set := func(ctx context.Context, args []string) error {
-		if _, ok := anonymous.MinIOModes[args[0]]; !ok {
+		if _, ok := publicaccess.MinIOModes[args[0]]; !ok {
 			return fmt.Errorf("unknown permission `%s`; allowed: %s", args[0], accessWords)
 		}
 		return s.forEachArg(ctx, args[1:], "set anonymous access of", func(ctx context.Context, p place) error {
@@ -70,7 +70,7 @@ func (s *session) anonymous() *cobra.Command {
 		})), "policy")
 	help := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error { // Also accept the old form, "mc policy download x/b".
-		if _, ok := anonymous.MinIOModes[firstArg(args)]; ok && len(args) == 2 {
+		if _, ok := publicaccess.MinIOModes[firstArg(args)]; ok && len(args) == 2 {
 			return set(c.Context(), args)
 		}
 		return help(c, args)
@@ -129,12 +129,12 @@ func (p *place) policy(ctx context.Context) (text string, err error) {
 	return *out.Policy, nil
 }
 
-func (p *place) grants(ctx context.Context) (*anonymous.Grants, error) {
+func (p *place) grants(ctx context.Context) (*publicaccess.Grants, error) {
 	text, err := p.policy(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return anonymous.Parse(p.bucket, p.key, text)
+	return publicaccess.Parse(p.bucket, p.key, text)
 }
 
 // setAnonymousAccess sets the permission of anonymous users for the objects under p. It keeps the
@@ -145,7 +145,7 @@ func (p *place) setAnonymousAccess(ctx context.Context, word string) error {
 	if err != nil {
 		return err
 	}
-	may := anonymous.MinIOModes[word]
+	may := publicaccess.MinIOModes[word]
 	text, err := g.Set(may)
 	if err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"minikv/cmd/minikv/internal/objects"
-	"minikv/internal/pace"
+	"minikv/cmd/minikv/objectcmd"
+	"minikv/internal/throttle"
 )
 
 const (
@@ -43,7 +43,7 @@ type batch struct {
 	differentStores bool
 	count, bytes    atomic.Int64
 	failed          atomic.Bool
-	encryption      objects.Encryption
+	encryption      objectcmd.Encryption
 }
 
 // run checks all jobs and then runs them. It returns nil even if some jobs have failed and were
@@ -73,7 +73,7 @@ func (b *batch) run(ctx context.Context, jobs plan) error {
 // that would lose its object. It also sets b.ordered if necessary.
 func (b *batch) check(ctx context.Context, j job, sourcePrefixes []string) error {
 	if j.folder != "" && !b.skipUnsafe {
-		if _, err := objects.Confine(j.folder, j.to.key, j.from.isMarker()); err != nil {
+		if _, err := objectcmd.Confine(j.folder, j.to.key, j.from.isMarker()); err != nil {
 			return unable(err, "copy `%s`, so nothing was copied", j.from.arg)
 		}
 	}
@@ -119,7 +119,7 @@ func (b *batch) runOrdered(ctx context.Context, jobs func(do func(job) error) er
 	readers, targets := map[string]int{}, map[string]job{}
 	if err := jobs(func(j job) (err error) {
 		if j.from.link {
-			j.origin, err = objects.Resolve(j.from.key)
+			j.origin, err = objectcmd.Resolve(j.from.key)
 		}
 		if other, taken := targets[j.to.id()]; taken && b.move {
 			return fmt.Errorf("`%s` and `%s` would both become `%s`, so nothing was moved", other.from.arg, j.from.arg, j.to.arg)
@@ -216,7 +216,7 @@ func (b *batch) copyOrMove(ctx context.Context, j job) (err error) {
 		if err = b.copy(ctx, j); err == nil || !b.retry || try == attempts {
 			break
 		}
-		pace.NoteRetry(ctx, err)
+		throttle.NoteRetry(ctx, err)
 	}
 	if err != nil {
 		return unable(err, "copy `%s`", j.from.arg)
@@ -256,7 +256,7 @@ func (b *batch) result() error {
 // copyable reports whether an entry of a source folder has content to copy. If warn is set, it
 // prints a warning for entries that are skipped, as MinIO's mc also skips them.
 func (s *session) copyable(i item, warn bool) bool {
-	if i.store == nil && i.mode.IsRegular() && strings.HasSuffix(i.key, objects.PartSuffix) {
+	if i.store == nil && i.mode.IsRegular() && strings.HasSuffix(i.key, objectcmd.PartSuffix) {
 		if warn {
 			s.warn("`%s` is skipped: its name is that of an unfinished download", i.arg)
 		}

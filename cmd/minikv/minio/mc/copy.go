@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 const (
@@ -36,8 +36,8 @@ type job struct {
 func (b *batch) copy(ctx context.Context, j job) error {
 	bothRemote := j.from.store != nil && j.to.store != nil
 	sameStore := bothRemote && j.from.store.URL == j.to.store.URL && j.from.store.AccessKey == j.to.store.AccessKey
-	if sameStore && j.from.bytes <= objects.CopyBytesMax && b.checksum == "" {
-		_, err := objects.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), b.headers, &b.encryption)
+	if sameStore && j.from.bytes <= objectcmd.CopyBytesMax && b.checksum == "" {
+		_, err := objectcmd.CopyOnServer(ctx, j.to.store.s3, j.from.path(), j.to.path(), b.headers, &b.encryption)
 		return err
 	}
 	body, h, err := b.read(ctx, j, sameStore)
@@ -51,7 +51,7 @@ func (b *batch) copy(ctx context.Context, j job) error {
 			return b.putFile(ctx, j.to, f, h)
 		}
 		// The wrapper hides the Seek method, which fails on a pipe.
-		return objects.ExplainKey(b.put(ctx, j.to, struct{ io.Reader }{body}, j.from.bytes, h), h)
+		return objectcmd.ExplainKey(b.put(ctx, j.to, struct{ io.Reader }{body}, j.from.bytes, h), h)
 	}
 	attrs := fileAttrs{}
 	// Keep the modification time, so that a mirror in the other direction sees the file as unchanged.
@@ -62,9 +62,9 @@ func (b *batch) copy(ctx context.Context, j job) error {
 		maps.Copy(attrs, parseAttrs(h))
 	}
 	if j.folder == "" {
-		return objects.WriteFile(j.to.key, body, attrs.apply)
+		return objectcmd.WriteFile(j.to.key, body, attrs.apply)
 	}
-	c, err := objects.Confine(j.folder, j.to.key, j.from.isMarker())
+	c, err := objectcmd.Confine(j.folder, j.to.key, j.from.isMarker())
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (b *batch) copy(ctx context.Context, j job) error {
 // read opens the source of a job, and returns the headers that the copy inherits.
 func (b *batch) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser, http.Header, error) {
 	if j.from.store == nil {
-		name, h := j.from.key, http.Header{"Content-Type": {objects.ContentType(j.from.key)}}
+		name, h := j.from.key, http.Header{"Content-Type": {objectcmd.ContentType(j.from.key)}}
 		if j.origin != "" {
 			name = j.origin
 		}
@@ -95,7 +95,7 @@ func (b *batch) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser,
 	if err != nil {
 		return nil, nil, err
 	}
-	h := objects.StoredHeaders(out.ResultMetadata)
+	h := objectcmd.StoredHeaders(out.ResultMetadata)
 	// An object takes its lock to another store. Within a store, the result is that of CopyObject.
 	if until := aws.ToTime(out.ObjectLockRetainUntilDate); !sameStore && until.After(time.Now()) {
 		h.Set(lockModeHeader, string(out.ObjectLockMode))
@@ -110,7 +110,7 @@ func (b *batch) read(ctx context.Context, j job, sameStore bool) (io.ReadCloser,
 			out.Body.Close()
 			return nil, nil, err
 		}
-		h.Set(objects.TaggingHeader, objects.EncodeTags(tags))
+		h.Set(objectcmd.TaggingHeader, objectcmd.EncodeTags(tags))
 	}
 	if err := b.keepEncryption(ctx, j, out, h); err != nil {
 		out.Body.Close()
@@ -124,7 +124,7 @@ func (b *batch) keepEncryption(ctx context.Context, j job, source *s3.GetObjectO
 	if j.to.store == nil {
 		return nil
 	}
-	var from objects.Path
+	var from objectcmd.Path
 	if j.from.store.URL == j.to.store.URL {
 		from = j.from.path()
 	}

@@ -21,10 +21,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/emptyflags"
-	"minikv/cmd/minikv/minio/env"
+	"minikv/cmd/minikv/emptyflags"
 	"minikv/internal/buildinfo"
-	"minikv/internal/pace"
+	"minikv/internal/minio/minioenv"
+	"minikv/internal/throttle"
 )
 
 // MinIO's mc has only these two exit codes.
@@ -45,7 +45,7 @@ type session struct {
 
 	json, quiet, insecure bool
 	configDir             string // the value of --config-dir
-	vars                  env.Vars
+	vars                  minioenv.Vars
 	network               networkFlags
 	outputMu              sync.Mutex // serializes the output of concurrent copies
 }
@@ -55,15 +55,15 @@ func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // Let a second signal kill the process.
-	vars, err := env.Read(os.Environ())
+	vars, err := minioenv.Read(os.Environ())
 	if err != nil {
-		vars = env.Vars{} // An invalid environment file is an error only for the server.
+		vars = minioenv.Vars{} // An invalid environment file is an error only for the server.
 	}
 	if setup, err := vars.Local(); err == nil {
 		vars = setup.Vars
 	}
 	s := &session{in: os.Stdin, out: os.Stdout, err: os.Stderr, vars: vars}
-	ctx = pace.WithRetryNotice(ctx, func(cause error) { fmt.Fprintln(s.err, "mc: retrying after an error:", errorText(cause)) })
+	ctx = throttle.WithRetryNotice(ctx, func(cause error) { fmt.Fprintln(s.err, "mc: retrying after an error:", errorText(cause)) })
 	root := s.root()
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil {
@@ -85,7 +85,7 @@ func (s *session) root() *cobra.Command {
 	root := &cobra.Command{
 		Use: "mc", Short: "MinIO's client, as minikv has it", SilenceErrors: true, SilenceUsage: true,
 		Long:    "MinIO's client, as minikv has it. A place is ALIAS/BUCKET/KEY, or a file.",
-		Version: buildinfo.String() + "\ncompatible with mc version " + env.MCRelease,
+		Version: buildinfo.String() + "\ncompatible with mc version " + minioenv.MCRelease,
 
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
@@ -131,7 +131,7 @@ func (s *session) root() *cobra.Command {
 }
 
 // isOn reports whether an environment variable has a value that means true.
-func isOn(name string) bool { return env.Vars{name: os.Getenv(name)}.On(name) }
+func isOn(name string) bool { return minioenv.Vars{name: os.Getenv(name)}.On(name) }
 
 // unsupportedCommand returns a placeholder for a command of MinIO's mc that is not implemented.
 // Running it fails with the explanation why.

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 var (
@@ -74,11 +74,11 @@ func (s *session) readEachArg(ctx context.Context, args []string, version string
 				return err
 			}
 			defer f.Close()
-			return do(f, objects.ContentType(p.key))
+			return do(f, objectcmd.ContentType(p.key))
 		case p.key == "":
 			return errNoKey
 		}
-		out, err := p.store.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(version)})
+		out, err := p.store.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objectcmd.Optional(version)})
 		if err != nil {
 			return err
 		}
@@ -129,13 +129,13 @@ func (s *session) pipe() *cobra.Command {
 		case err != nil:
 			return err
 		case p.store == nil:
-			err = objects.WriteFile(p.key, s.in, nil)
+			err = objectcmd.WriteFile(p.key, s.in, nil)
 		case p.key == "":
 			err = errNoKey
 		default:
-			h := http.Header{"Content-Type": {objects.ContentType(p.key)}}
+			h := http.Header{"Content-Type": {objectcmd.ContentType(p.key)}}
 			maps.Copy(h, u.headers)
-			err = u.put(ctx, p, objects.ReadStream(ctx, s.in), 0, h)
+			err = u.put(ctx, p, objectcmd.ReadStream(ctx, s.in), 0, h)
 		}
 		return unable(err, "write to `%s`", args[0])
 	})

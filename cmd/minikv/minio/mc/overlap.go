@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 // id returns a string that is the same for all names of one file or object. It leaves out the
@@ -17,7 +17,7 @@ func (p place) id() string {
 	if p.store != nil {
 		return p.bucket + "/" + p.key
 	}
-	if resolved, err := objects.ResolveParent(p.key); err == nil {
+	if resolved, err := objectcmd.ResolveParent(p.key); err == nil {
 		return resolved
 	}
 	return p.key // The copy will report the error.
@@ -26,7 +26,7 @@ func (p place) id() string {
 // prefixID returns the common prefix of the IDs of all files or objects below a place.
 func (p place) prefixID() string {
 	if p.store == nil {
-		if resolved, err := objects.Resolve(p.key); err == nil {
+		if resolved, err := objectcmd.Resolve(p.key); err == nil {
 			return resolved
 		}
 	}
@@ -36,7 +36,7 @@ func (p place) prefixID() string {
 // nested reports whether one argument, as written, is equal to the other or lies inside it. MinIO's
 // mc refuses such a move. It does run a move whose arguments overlap under different names, and
 // runOrdered handles that case.
-func nested(a, b place) bool { return objects.Nested(a.arg, b.arg) }
+func nested(a, b place) bool { return objectcmd.Nested(a.arg, b.arg) }
 
 // sameBucket reports whether an object and a place with the same bucket name and key are in the
 // same store. If the place holds an identical object, sameBucket starts a multipart upload through

@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"minikv/internal/s3client"
+	"minikv/internal/client/s3client"
 )
 
 // fields holds the members of one line of JSON output.
@@ -29,7 +29,8 @@ func (s *session) printResult(f fields, format string, args ...any) {
 	s.printJSON(line)
 }
 
-// escapeControls keeps the control characters of a key, except newlines and tabs, from the terminal.
+// escapeControls keeps the control characters of a key, except newlines and tabs, from the
+// terminal.
 func escapeControls(text string) string {
 	var b strings.Builder
 	for _, r := range text {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/internal/pace"
+	"minikv/internal/throttle"
 )
 
 const readyPollInterval = time.Second
@@ -50,7 +50,7 @@ func (s *session) readyCommand() *cobra.Command {
 			} else {
 				fmt.Fprintf(s.out, "The cluster '%s' is unreachable: %s\n", p.store.name, errorText(err))
 			}
-			if pace.Sleep(ctx, readyPollInterval) != nil {
+			if throttle.Sleep(ctx, readyPollInterval) != nil {
 				return errReported
 			}
 		}
@@ -90,7 +90,7 @@ func (s *session) pingCommand() *cobra.Command {
 					return errReported
 				}
 				return nil
-			case pace.Sleep(ctx, time.Second) != nil:
+			case throttle.Sleep(ctx, time.Second) != nil:
 				return errReported
 			}
 		}
@@ -107,8 +107,8 @@ func (s *store) awaitReady(ctx context.Context) error {
 		if !errors.Is(err, errNotReady) {
 			return err
 		}
-		pace.NoteRetry(ctx, err)
-		if pace.Sleep(ctx, readyPollInterval) != nil {
+		throttle.NoteRetry(ctx, err)
+		if throttle.Sleep(ctx, readyPollInterval) != nil {
 			return err
 		}
 	}

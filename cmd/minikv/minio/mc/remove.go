@@ -12,8 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
-	"minikv/internal/s3client"
+	"minikv/cmd/minikv/objectcmd"
+	"minikv/internal/client/s3client"
 )
 
 // removal holds the flags that select the objects that rm removes.
@@ -86,7 +86,7 @@ func (s *session) removePlace(ctx context.Context, p place, r *removal) error {
 			return err
 		}
 	}
-	_, err := p.store.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(r.version)})
+	_, err := p.store.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objectcmd.Optional(r.version)})
 	if err == nil {
 		s.printRemoved(p, r.version)
 	}

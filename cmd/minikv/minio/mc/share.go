@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 const shareMax = 7 * 24 * time.Hour
@@ -58,7 +58,7 @@ func (s *session) shareDownload(ctx context.Context, p place, expire time.Durati
 
 func (p place) downloadURL(ctx context.Context, version string, expire time.Duration) (string, error) {
 	r, err := s3.NewPresignClient(p.store.s3).PresignGetObject(ctx,
-		&s3.GetObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(version)}, s3.WithPresignExpires(expire))
+		&s3.GetObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objectcmd.Optional(version)}, s3.WithPresignExpires(expire))
 	if err != nil {
 		return "", err
 	}

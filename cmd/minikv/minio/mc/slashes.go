@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/internal/object"
 )
 
@@ -23,7 +23,7 @@ func (j job) checkSlashes(ctx context.Context, sourcePrefixes []string) error {
 		return nil
 	}
 	for _, p := range []place{j.from.place, j.to} {
-		other, err := objects.MeansOtherKey(ctx, p.store.s3, p.path())
+		other, err := objectcmd.MeansOtherKey(ctx, p.store.s3, p.path())
 		if err != nil {
 			return unable(err, "check `%s`, so nothing was moved", p.arg)
 		}

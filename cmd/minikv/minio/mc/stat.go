@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 func (s *session) stat() *cobra.Command {
@@ -77,7 +77,7 @@ func (s *session) statObject(ctx context.Context, p place, name string) error {
 		text += "VersionID : " + *out.VersionId + "\n"
 	}
 	text += "Type      : " + kind + "\nMetadata  :\n"
-	h := objects.StoredHeaders(out.ResultMetadata)
+	h := objectcmd.StoredHeaders(out.ResultMetadata)
 	meta := map[string]string{}
 	if out.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", string(out.StorageClass))

@@ -12,12 +12,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"minikv/cmd/minikv/internal/objects"
-	"minikv/gateway/minioadmin"
+	"minikv/cmd/minikv/objectcmd"
 	"minikv/internal/certs"
-	"minikv/internal/httpclient"
-	"minikv/internal/pace"
-	"minikv/internal/s3client"
+	"minikv/internal/client/httpclient"
+	"minikv/internal/client/s3client"
+	"minikv/internal/minio/minioadmin"
+	"minikv/internal/throttle"
 )
 
 // store is an S3 server with its alias and the clients for it.
@@ -64,8 +64,8 @@ func (s *session) checkCredentials(ctx context.Context, a alias) error {
 		if errorCode(err) != minioadmin.CodeStarting {
 			return err
 		}
-		pace.NoteRetry(ctx, err)
-		if pace.Sleep(ctx, readyPollInterval) != nil {
+		throttle.NoteRetry(ctx, err)
+		if throttle.Sleep(ctx, readyPollInterval) != nil {
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ type place struct {
 	key    string // the object key, or the path of a local file
 }
 
-func (p place) path() objects.Path { return objects.Path{Bucket: p.bucket, Key: p.key} }
+func (p place) path() objectcmd.Path { return objectcmd.Path{Bucket: p.bucket, Key: p.key} }
 
 // place parses a path argument. If its first element is an alias, the argument refers to that
 // store, and otherwise to a local file.

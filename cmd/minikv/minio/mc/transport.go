@@ -17,8 +17,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/time/rate"
 
-	"minikv/cmd/minikv/internal/objects"
-	"minikv/internal/httpclient"
+	"minikv/cmd/minikv/objectcmd"
+	"minikv/internal/client/httpclient"
 )
 
 // networkFlags holds the global flags that change how requests are sent.
@@ -41,10 +41,10 @@ func (n *networkFlags) add(f *pflag.FlagSet) {
 }
 
 func (n *networkFlags) parse() (err error) {
-	if n.upload, err = objects.ParseBandwidth(cmp.Or(n.limitUpload, os.Getenv("MC_LIMIT_UPLOAD"))); err != nil {
+	if n.upload, err = objectcmd.ParseBandwidth(cmp.Or(n.limitUpload, os.Getenv("MC_LIMIT_UPLOAD"))); err != nil {
 		return fmt.Errorf("--limit-upload: %w", err)
 	}
-	if n.download, err = objects.ParseBandwidth(cmp.Or(n.limitDownload, os.Getenv("MC_LIMIT_DOWNLOAD"))); err != nil {
+	if n.download, err = objectcmd.ParseBandwidth(cmp.Or(n.limitDownload, os.Getenv("MC_LIMIT_DOWNLOAD"))); err != nil {
 		return fmt.Errorf("--limit-download: %w", err)
 	}
 	if v := os.Getenv("MC_RESOLVE"); v != "" && len(n.resolve) == 0 {
@@ -100,7 +100,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header[name] = append(r.Header[name], values...)
 	}
 	if t.upload != nil && r.Body != nil && r.Body != http.NoBody {
-		r.Body = objects.LimitBody(r.Context(), r.Body, t.upload)
+		r.Body = objectcmd.LimitBody(r.Context(), r.Body, t.upload)
 	}
 	response, err := t.next.RoundTrip(r)
 	if err != nil {
@@ -110,7 +110,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		fmt.Fprintf(t.log, "mc: <DEBUG> %s %s: %s\n", r.Method, r.URL.Redacted(), response.Status)
 	}
 	if t.download != nil {
-		response.Body = objects.LimitBody(r.Context(), response.Body, t.download)
+		response.Body = objectcmd.LimitBody(r.Context(), response.Body, t.download)
 	}
 	return response, nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/net/http/httpguts"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 // uploadFlags holds the flags that cp, mv, mirror and pipe share.
@@ -44,7 +44,7 @@ func (u *uploadFlags) parse() (err error) {
 		if err != nil {
 			return fmt.Errorf("--tags: %w", err)
 		}
-		u.headers.Set(objects.TaggingHeader, objects.EncodeTags(tags))
+		u.headers.Set(objectcmd.TaggingHeader, objectcmd.EncodeTags(tags))
 	}
 	if u.class != "" {
 		u.headers.Set("X-Amz-Storage-Class", strings.ToUpper(u.class))
@@ -73,10 +73,10 @@ func parseAttr(text string) (http.Header, error) {
 		switch name = http.CanonicalHeaderKey(name); {
 		case name == "Expires", slices.ContainsFunc(unsupportedAttrs, func(p string) bool { return strings.HasPrefix(name, p) }):
 			return nil, fmt.Errorf("the header %s cannot be set with this flag; use `aws s3api put-object`", name)
-		case slices.Contains(objects.ContentHeaders, name), name == objects.TaggingHeader, name == "X-Amz-Acl",
-			strings.HasPrefix(name, "X-Amz-Grant-"), strings.HasPrefix(name, objects.MetaPrefix):
+		case slices.Contains(objectcmd.ContentHeaders, name), name == objectcmd.TaggingHeader, name == "X-Amz-Acl",
+			strings.HasPrefix(name, "X-Amz-Grant-"), strings.HasPrefix(name, objectcmd.MetaPrefix):
 		default:
-			name = objects.MetaPrefix + name
+			name = objectcmd.MetaPrefix + name
 		}
 		h.Set(name, strings.TrimSpace(value))
 	}
@@ -114,14 +114,14 @@ func splitQuoted(text, separators string, escapes bool) []string {
 func (u *uploadFlags) put(ctx context.Context, p place, body io.Reader, size int64, h http.Header) error {
 	// S3 requires a digest for an upload that sets an object lock.
 	md5 := u.md5 || h.Get(lockModeHeader) != "" || h.Get(legalHoldHeader) != ""
-	upload := objects.Upload{Size: size, Header: h, Checksum: u.checksum, MD5: md5, OnePart: u.onePart}
+	upload := objectcmd.Upload{Size: size, Header: h, Checksum: u.checksum, MD5: md5, OnePart: u.onePart}
 	_, err := upload.Send(ctx, p.store.s3, p.path(), body)
 	return err
 }
 
 // putFile uploads a regular file, which may be growing.
 func (u *uploadFlags) putFile(ctx context.Context, p place, f *os.File, h http.Header) error {
-	body, size, err := objects.FixedLength(f)
+	body, size, err := objectcmd.FixedLength(f)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"minikv/cmd/minikv/internal/objects"
+	"minikv/cmd/minikv/objectcmd"
 )
 
 // item is an entry of a listing: a bucket, prefix, object, version, file or directory.
@@ -263,7 +263,7 @@ func (p place) hasKeys(ctx context.Context) (bool, error) {
 
 // head reads the headers of an object, or of one version of it.
 func (p place) head(ctx context.Context, version string) (*s3.HeadObjectOutput, error) {
-	out, err := p.store.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objects.Optional(version)})
+	out, err := p.store.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.bucket, Key: &p.key, VersionId: objectcmd.Optional(version)})
 	return out, replaceNotFound(err, errNoObject)
 }
 
@@ -282,7 +282,7 @@ func (p place) asFolder() place {
 }
 
 // below returns the place with the relative name rel inside the folder p. A local result can escape
-// the folder through "..", so it must be checked with objects.Confine before a write.
+// the folder through "..", so it must be checked with objectcmd.Confine before a write.
 func (p place) below(rel string) place {
 	if p.store == nil {
 		name := filepath.Join(p.key, filepath.FromSlash(rel))

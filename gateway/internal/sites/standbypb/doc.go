@@ -1,4 +1,0 @@
-// Package standbypb contains the messages that are generated from proto/standby.proto. A primary
-// bucket and its standby exchange them as [Request] and [Response]. Package sites describes the
-// protocol.
-package standbypb

@@ -1,0 +1,78 @@
+package clusterops
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/coordinator"
+	"minikv/coordinator/upkeep"
+	"minikv/internal/meta/findings"
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+	"minikv/proto/metapb"
+)
+
+// Data is reported as lost only after repair has failed while all volumes were reachable.
+func TestDamageProblemCodesAndRemedies(t *testing.T) {
+	l := &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 1}}}
+	for name, c := range map[string]struct {
+		damage       ops.StatusDamage
+		up           bool
+		code, remedy string
+	}{
+		"repairable":           {ops.StatusDamage{Repairable: 1, Volumes: []uint32{1}}, true, "replicas-missing", "minikv repair"},
+		"its volume is down":   {ops.StatusDamage{Repairable: 1, Volumes: []uint32{1}}, false, "replicas-missing", ""},
+		"not tried yet":        {ops.StatusDamage{Unreadable: 1}, true, "data-unreadable", "minikv repair"},
+		"a volume may have it": {ops.StatusDamage{Unreadable: 1, RepairFailed: true}, false, "data-unreadable", ""},
+		"lost":                 {ops.StatusDamage{Unreadable: 1, RepairFailed: true}, true, "data-lost", ""},
+	} {
+		r := new(report)
+		judgeDamage(&ops.StatusAnswer{Damage: &c.damage, Volumes: []ops.StatusVolume{{Number: 1, Up: c.up}}}, l, r)
+		require.Len(t, r.problems, 1, name)
+		require.Equal(t, []string{c.code, c.remedy}, []string{string(r.problems[0].Code), r.problems[0].Remedy}, name)
+	}
+}
+
+// The status shows the findings of a verification until the same check passes.
+func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
+	c, err := coordinator.Open(t.Context(), coordinator.Config{
+		FS: vfs.NewMem(), Dir: "/c", Fatal: func(err error) { t.Error(err) }, BallastBytes: -1,
+		Pool: coordinator.Pool{Shards: 16}, Volumes: []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	require.NoError(t, c.WaitReady(t.Context()))
+	store := findings.Store{Read: c.Read, Do: func(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
+		return upkeep.Propose(ctx, c, "test", cmd)
+	}}
+	record := func(f findings.Set, passed string) []ops.Problem {
+		require.NoError(t, f.Record(t.Context(), store, func(name string) bool { return name == passed }))
+		r := new(report)
+		judgeWorkers(&ops.StatusAnswer{FailingWorkers: statusWorkers(c.Counts().Failing)}, r)
+		return r.problems
+	}
+	found := findings.Set{}
+	found.Add(findings.Checksums, "object a")
+	require.Len(t, record(found, findings.Checksums), 1)
+	stays := record(findings.Set{}, findings.References)
+	require.Len(t, stays, 1)
+	require.Equal(t, []string{"objects-wrong", "minikv verify --deep"}, []string{string(stays[0].Code), stays[0].Remedy})
+	require.Empty(t, record(findings.Set{}, findings.Checksums))
+}
+
+// After a failure, repair pauses before it retries. If a volume with the data comes back during
+// that pause, the status must advise a repair before it advises deleting the objects.
+func TestLostDataPointsToAVolumeThatIsBack(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Damage:    &ops.StatusDamage{Unreadable: 8, RepairFailed: true},
+		Volumes:   []ops.StatusVolume{{Number: 4, Up: true}},
+		Rebalance: &ops.RebalanceAnswer{Volumes: []ops.RebalanceVolume{{Volume: 4, LastCopies: 8}}},
+	}
+	r := new(report)
+	judgeDamage(a, &metapb.Layout{}, r)
+	require.Len(t, r.problems, 1)
+	require.Equal(t, "minikv repair", r.problems[0].Remedy)
+	require.Contains(t, r.problems[0].Message, "volume 4 is back")
+}
