@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"time"
@@ -194,22 +195,22 @@ func (c *Config) setDefaults() error {
 	if c.Space == nil {
 		c.Space = c.diskSpace
 	}
-	setDefault(&c.Fsync, "always")
-	setDefault(&c.Pool.Shards, shardsDefault)
-	setDefault(&c.Pool.Replication, replicationDefault)
-	setDefault(&c.Pool.BlobSize, blobSizeDefault)
-	setDefault(&c.EpochInterval, epochIntervalDefault)
-	setDefault(&c.HorizonLag, horizonLagDefault)
-	setDefault(&c.QueueDelay, queueDelayDefault)
-	setDefault(&c.CompletedKeep, completedKeepDefault)
-	setDefault(&c.ChangesKeep, changesKeepDefault)
-	setDefault(&c.ChangesUnsent, changesUnsentDefault)
-	setDefault(&c.Day, 24*time.Hour)
-	setDefault(&c.ScrubInterval, scrubIntervalDefault)
-	setDefault(&c.CompareEvery, repair.CompareEveryDefault)
+	c.Fsync = cmp.Or(c.Fsync, "always")
+	c.Pool.Shards = cmp.Or(c.Pool.Shards, shardsDefault)
+	c.Pool.Replication = cmp.Or(c.Pool.Replication, replicationDefault)
+	c.Pool.BlobSize = cmp.Or(c.Pool.BlobSize, blobSizeDefault)
+	c.EpochInterval = cmp.Or(c.EpochInterval, epochIntervalDefault)
+	c.HorizonLag = cmp.Or(c.HorizonLag, horizonLagDefault)
+	c.QueueDelay = cmp.Or(c.QueueDelay, queueDelayDefault)
+	c.CompletedKeep = cmp.Or(c.CompletedKeep, completedKeepDefault)
+	c.ChangesKeep = cmp.Or(c.ChangesKeep, changesKeepDefault)
+	c.ChangesUnsent = cmp.Or(c.ChangesUnsent, changesUnsentDefault)
+	c.Day = cmp.Or(c.Day, 24*time.Hour)
+	c.ScrubInterval = cmp.Or(c.ScrubInterval, scrubIntervalDefault)
+	c.CompareEvery = cmp.Or(c.CompareEvery, repair.CompareEveryDefault)
 	c.QueueDelay = max(c.QueueDelay, 0)
-	setDefault(&c.DownAfter, downAfterDefault)
-	setDefault(&c.OutAfter, outAfterDefault)
+	c.DownAfter = cmp.Or(c.DownAfter, downAfterDefault)
+	c.OutAfter = cmp.Or(c.OutAfter, outAfterDefault)
 	c.OutAfter = max(c.OutAfter, c.DownAfter)
 	switch c.Fsync {
 	case "always", "interval", "never":
@@ -220,13 +221,6 @@ func (c *Config) setDefaults() error {
 		return errs.E(op, errs.Invalid, "%d volumes can't hold %d replicas", n, c.Pool.Replication)
 	}
 	return nil
-}
-
-func setDefault[T comparable](v *T, d T) {
-	var zero T
-	if *v == zero {
-		*v = d
-	}
 }
 
 func (c *Config) diskSpace() (free, total uint64, err error) {

@@ -81,19 +81,12 @@ func (o *Options) setDefaults() error {
 		o.Witness = nopWitness{}
 	}
 	if o.Transport == nil {
-		setDefault(&o.AppendHangMax, appendHangMaxSingle)
+		o.AppendHangMax = cmp.Or(o.AppendHangMax, appendHangMaxSingle)
 	}
-	setDefault(&o.ElectionTimeout, election.DefaultTimeout)
-	setDefault(&o.LogCacheBytes, logCacheBytesMax)
-	setDefault(&o.AppendHangMax, election.Timeout(o.ElectionTimeout).Scale(appendHangMax))
+	o.ElectionTimeout = cmp.Or(o.ElectionTimeout, election.DefaultTimeout)
+	o.LogCacheBytes = cmp.Or(o.LogCacheBytes, logCacheBytesMax)
+	o.AppendHangMax = cmp.Or(o.AppendHangMax, election.Timeout(o.ElectionTimeout).Scale(appendHangMax))
 	return nil
-}
-
-func setDefault[T comparable](v *T, d T) {
-	var zero T
-	if *v == zero {
-		*v = d
-	}
 }
 
 func (n *Node) electionTimeout() election.Timeout { return election.Timeout(n.opts.ElectionTimeout) }

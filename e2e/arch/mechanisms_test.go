@@ -148,6 +148,7 @@ var textMatchers = []string{
 	"cmd/minikv/bench.Error", "cmd/minikv/command.hint", "internal/config.explainYAML", "internal/client/ldap.tlsError",
 	"coordinator/consensus.isTransferTimeout", "coordinator/consensus.isTransferUnreachable",
 	"coordinator/consensus.unreachable", "internal/client/s3client.region",
+	"internal/telemetry/tracing/otlp.lostSpans",
 	// The text is only reworded or displayed.
 	"internal/telemetry/monitor.parseConsoleLine", "internal/node/setup.refuse",
 }

@@ -2,10 +2,10 @@ package bucketconfig
 
 import (
 	"strings"
-	"unicode/utf8"
 
 	"minikv/gateway/s3"
 	"minikv/internal/object"
+	"minikv/internal/wildcard"
 )
 
 // MinIOFilter selects keys for a notification rule with a MinIO ARN, or for a notification
@@ -35,35 +35,5 @@ func (f MinIOFilter) Start() string {
 
 // Matches reports whether a key has the prefix and the suffix, which may overlap in it.
 func (f MinIOFilter) Matches(key string) bool {
-	return matchWildcards(f.Prefix+"*", key) && matchWildcards("*"+f.Suffix, key)
-}
-
-// matchWildcards reports whether the whole text matches a pattern with * and ?. After a mismatch it
-// lets the last * consume one more character. That is enough, since an earlier * gains nothing by
-// consuming more.
-func matchWildcards(pattern, text string) bool {
-	var afterStar, resume string
-	for starred := false; text != ""; {
-		_, size := utf8.DecodeRuneInString(text)
-		switch {
-		case strings.HasPrefix(pattern, "*"):
-			starred = true
-			pattern = pattern[1:]
-			afterStar, resume = pattern, text
-			if pattern == "" {
-				return true
-			}
-		case strings.HasPrefix(pattern, "?"):
-			pattern, text = pattern[1:], text[size:]
-		case strings.HasPrefix(pattern, text[:size]):
-			pattern, text = pattern[size:], text[size:]
-		case starred:
-			_, size = utf8.DecodeRuneInString(resume)
-			resume = resume[size:]
-			pattern, text = afterStar, resume
-		default:
-			return false
-		}
-	}
-	return strings.Trim(pattern, "*") == ""
+	return wildcard.MatchRunes(f.Prefix+"*", key) && wildcard.MatchRunes("*"+f.Suffix, key)
 }

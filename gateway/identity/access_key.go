@@ -2,11 +2,11 @@ package identity
 
 import (
 	"crypto/rand"
-	"encoding/base64"
 	"slices"
 	"strings"
 
 	"minikv/gateway/auth/credcache"
+	"minikv/gateway/auth/iam"
 	"minikv/proto/metapb"
 )
 
@@ -108,7 +108,7 @@ var accessKeyActions = []Verb{
 		if q.DurationSeconds < 0 {
 			return nil, fail(ValidationError, "Value %d at 'durationSeconds' must be above 0.", q.DurationSeconds)
 		}
-		secret := newSecret()
+		secret := iam.NewSecretKey()
 		key, err := d.newKey(user, newID("AKIA"), secret)
 		if err != nil {
 			return nil, err
@@ -192,15 +192,4 @@ func newID(prefix string) string {
 		b[i] = idAlphabet[b[i]%32]
 	}
 	return prefix + string(b)
-}
-
-// newSecret returns a random secret key of 40 characters that need no escaping in shells or URLs.
-func newSecret() string {
-	for {
-		b := make([]byte, 30)
-		rand.Read(b)                                                   // rand.Read never fails
-		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // a leading dash would look like a command-line flag
-			return s
-		}
-	}
 }

@@ -241,7 +241,7 @@ var accountActions = []Verb{
 
 // newRootKey creates an access key for the root of an account, and returns it with its secret.
 func (d *Draft) newRootKey(row *metapb.IdentityRow) (*AccessKey, error) {
-	secret := newSecret()
+	secret := iam.NewSecretKey()
 	key, err := d.newKey(row, newID("AKIA"), secret)
 	if err != nil {
 		return nil, err

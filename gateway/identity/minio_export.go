@@ -117,7 +117,7 @@ func (d *Draft) exportAll() (*minioadmin.Identities, error) {
 		}
 		// MinIO requires a secret key for every user, so export a random one that is not stored anywhere.
 		if u := all.Users[owner.Name]; u.SecretKey == "" {
-			u.SecretKey = newSecret()
+			u.SecretKey = iam.NewSecretKey()
 			all.Users[owner.Name] = u
 			all.Own.Keyless = append(all.Own.Keyless, owner.Name)
 		}

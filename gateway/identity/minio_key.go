@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"minikv/gateway/auth/iam"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -161,7 +162,7 @@ func (d *Draft) minioAddKey(q *minioNewKey, findOwner ownerFinder) (any, error) 
 		id = newID("AKIA")
 	}
 	if secret == "" {
-		secret = newSecret()
+		secret = iam.NewSecretKey()
 	}
 	if err := checkChosenCredentials(id, secret); err != nil {
 		return nil, err

@@ -187,7 +187,7 @@ func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	// Sign with a copy of the session whose secret is never disclosed, so that the URL does not
 	// contain the caller's own token.
 	urlSession := *session
-	urlSession.AccessKey, urlSession.Secret = newID("ASIA"), newSecret()
+	urlSession.AccessKey, urlSession.Secret = newID("ASIA"), iam.NewSecretKey()
 	if session.SingleSignOn && q.Method == http.MethodGet {
 		urlSession.Expires = time.Now().Unix() + int64(q.DurationSeconds) + 1
 	}

@@ -406,7 +406,7 @@ func (d *Draft) issueCredentials(s *credcache.Session, digits string, life time.
 	}
 	begins := time.Now()
 	ends := begins.Add(life)
-	s.AccessKey, s.Secret = newID("ASIA"), newSecret()
+	s.AccessKey, s.Secret = newID("ASIA"), iam.NewSecretKey()
 	s.Issued, s.Expires = begins.Unix(), ends.Unix()
 	s.Began = d.index
 	token, err := s.Token(context.WithoutCancel(d.ctx), d.dir.ring)

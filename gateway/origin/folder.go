@@ -96,7 +96,7 @@ func (s *Store) SetFolder(ctx context.Context, bucket string) error {
 		return err
 	}
 	d := &document{Origin: Origin{Bucket: bucket, Deployment: from.ID(), SinceMs: time.Now().UnixMilli()}}
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		_, row, err := s.document(ctx, bucket)
 		if err != nil {
 			return err

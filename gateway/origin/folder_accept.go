@@ -33,7 +33,7 @@ func (c lossCounts) covers(property string, keys uint64) bool {
 
 // changeAccepted stores what change makes of a bucket's accepted losses, and returns that.
 func (s *Store) changeAccepted(ctx context.Context, bucket string, change func(lossCounts)) (accepted lossCounts, err error) {
-	err = retryIfStale(func() error {
+	err = errs.RetryIfStale(func() error {
 		before, row, err := s.acceptedLosses(ctx, bucket)
 		if err != nil {
 			return err

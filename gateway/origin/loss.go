@@ -51,7 +51,7 @@ func (s *Store) Record(ctx context.Context, bucket string, lost []Loss, repaired
 	if len(lost)+len(repaired) == 0 {
 		return nil
 	}
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		known, b, err := s.recordedLosses(ctx, bucket)
 		all := slices.DeleteFunc(slices.Clone(known), func(l Loss) bool { return slices.Contains(repaired, l.Property) })
 		if all = mergeLosses(all, lost); err != nil || slices.Equal(all, known) {

@@ -82,7 +82,7 @@ func (s *Store) reseal(ctx context.Context, newest uint32, left map[uint32]int) 
 		if err != nil || b.AccessKey == "" {
 			continue
 		}
-		err = retryIfStale(func() error {
+		err = errs.RetryIfStale(func() error {
 			d, row, err := s.document(ctx, b.Name)
 			if err != nil || d == nil || keyring.SealedBy(d.Secret) == newest {
 				return err
@@ -126,20 +126,6 @@ func refTo(b *metapb.BucketRow) *metapb.BucketRef {
 	return &metapb.BucketRef{Name: b.Name, Id: b.Id, Revision: b.Revision}
 }
 
-// triesMax is the maximum number of attempts of retryIfStale.
-const triesMax = 10
-
-// retryIfStale calls do, and calls it again if it fails because the bucket was reconfigured
-// concurrently.
-func retryIfStale(do func() error) (err error) {
-	for range triesMax {
-		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
-			break
-		}
-	}
-	return err
-}
-
 // Set gives a bucket an origin, after checking that the origin can be listed. It returns
 // errs.Invalid for malformed arguments, errs.InvalidRequest if the origin cannot be used, and
 // errs.NoSuchBucket if the local bucket does not exist.
@@ -163,7 +149,7 @@ func (s *Store) Set(ctx context.Context, bucket string, o Origin, secret string)
 		return errs.WrapKind(op, errs.InvalidRequest, err)
 	}
 	d.SinceMs = time.Now().UnixMilli()
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		old, row, err := s.document(ctx, bucket)
 		if old != nil && old.Deployment != "" {
 			return errs.E(op, errs.InvalidRequest, "the bucket %s is still served from MinIO's folder: see minikv origin list", bucket)
@@ -215,7 +201,7 @@ func (s *Store) EndAccepting(ctx context.Context, bucket string, force bool, acc
 			return nil, err
 		}
 	}
-	err = retryIfStale(func() error {
+	err = errs.RetryIfStale(func() error {
 		d, row, err := s.document(ctx, bucket)
 		switch {
 		case err != nil:

@@ -23,7 +23,7 @@ func (s *Store) SetLeadingSlashes(ctx context.Context, bucket string, drop bool)
 		}
 		return s.RefreshLayout(ctx)
 	}
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		d, b, err := s.document(ctx, bucket)
 		if err != nil || b.DropsSlashes == drop {
 			return err

@@ -45,8 +45,8 @@ func (w *Write) checkFullZone(t table, confirmed []uint32) error {
 	if reached == layout.SeveralZones || !t.multiVolume() {
 		return nil
 	}
-	full := func(v uint32) bool { return !contains(confirmed, v) && w.seemsFull(v) }
-	down := func(v uint32) bool { return !contains(confirmed, v) && w.seemsDown(v) }
+	full := func(v uint32) bool { return !slices.Contains(confirmed, v) && w.seemsFull(v) }
+	down := func(v uint32) bool { return !slices.Contains(confirmed, v) && w.seemsDown(v) }
 	zone := layout.FullZoneOf(t.l, full, down)
 	if zone == nil {
 		return nil

@@ -218,9 +218,9 @@ func (s *Store) waitFor(volume uint32, holdsUpMove bool) time.Duration {
 // holdsUpMove reports whether a volume that stays in the attempt's shard has yet to confirm the
 // blob, while that shard moves. The caller must hold w.mu.
 func (a *attempt) holdsUpMove(volume uint32) bool {
-	isMember := func(v uint32) bool { return contains(a.row.Members, v) }
+	isMember := func(v uint32) bool { return slices.Contains(a.row.Members, v) }
 	moves := len(a.row.Joining) > 0 || slices.ContainsFunc(a.row.Leaving, isMember)
-	return moves && contains(a.pending, volume) && !contains(a.row.Leaving, volume)
+	return moves && slices.Contains(a.pending, volume) && !slices.Contains(a.row.Leaving, volume)
 }
 
 // awaitedInVain records that a volume has not responded within the time of waitFor.
@@ -316,7 +316,7 @@ func (w *Write) WhileLate(enter func() (leave func())) {
 func (a *attempt) lateVolumes() (volumes []uint32) {
 	s := a.w.s
 	for _, c := range slices.Concat(a.calls, a.shared) {
-		expected := contains(a.pending, c.volume) && s.late.isRunning(c) && !s.failing.has(c.volume) && !s.isDown(c.volume)
+		expected := slices.Contains(a.pending, c.volume) && s.late.isRunning(c) && !s.failing.has(c.volume) && !s.isDown(c.volume)
 		if expected {
 			volumes = append(volumes, c.volume)
 		}

@@ -3,6 +3,7 @@ package payload
 import (
 	"bytes"
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -153,7 +154,7 @@ func TestWritesToAMovingShardWaitForAFarReplica(t *testing.T) {
 				for range 3 {
 					written, err := write(t, s).Written(t.Context())
 					require.NoError(t, err)
-					require.Equal(t, tc.awaited, contains(written.Shards[0].Confirmations[0].Volumes, 3), name)
+					require.Equal(t, tc.awaited, slices.Contains(written.Shards[0].Confirmations[0].Volumes, 3), name)
 				}
 			})
 		}

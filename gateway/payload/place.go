@@ -486,11 +486,11 @@ func (a *attempt) checkQuorum() {
 	}
 }
 
-func (a *attempt) hasConfirmed(volume uint32) bool { return contains(a.confirmed, volume) }
+func (a *attempt) hasConfirmed(volume uint32) bool { return slices.Contains(a.confirmed, volume) }
 
 // mayConfirm reports whether a volume has confirmed the blob, or its call is pending.
 func (a *attempt) mayConfirm(volume uint32) bool {
-	return a.hasConfirmed(volume) || contains(a.pending, volume)
+	return a.hasConfirmed(volume) || slices.Contains(a.pending, volume)
 }
 
 // decide sends the attempt's verdict, which makes its running calls late. The caller must hold
@@ -502,7 +502,7 @@ func (a *attempt) decide(verdict error) {
 		a.recheck.Stop()
 	}
 	for _, c := range a.calls {
-		if contains(a.pending, c.volume) {
+		if slices.Contains(a.pending, c.volume) {
 			a.w.s.late.add(c)
 		}
 	}

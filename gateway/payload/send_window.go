@@ -2,6 +2,7 @@ package payload
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -95,6 +96,6 @@ func (a *attempt) markSending(volume uint32) {
 
 // updateUnderWay recomputes a.underWay. The caller must hold w.mu.
 func (a *attempt) updateUnderWay() {
-	expected := func(v uint32) bool { return contains(a.sending, v) && a.mayConfirm(v) }
+	expected := func(v uint32) bool { return slices.Contains(a.sending, v) && a.mayConfirm(v) }
 	a.underWay.Store(a.decided || (a.t.hasMajority(a.row, expected) && a.t.spans(a.row, expected, nil)))
 }

@@ -31,7 +31,7 @@ func (a *attempt) checkSpread() {
 		return
 	}
 	silent := a.silentVolumes()
-	awaited := func(v uint32) bool { return a.mayConfirm(v) && !contains(silent, v) }
+	awaited := func(v uint32) bool { return a.mayConfirm(v) && !slices.Contains(silent, v) }
 	if !a.t.spans(a.row, a.hasConfirmed, awaited) {
 		a.recheckLater()
 		return
@@ -41,7 +41,7 @@ func (a *attempt) checkSpread() {
 		return
 	}
 	for _, v := range writers(nil, a.row) {
-		if contains(silent, v) || a.hasRefused(v) {
+		if slices.Contains(silent, v) || a.hasRefused(v) {
 			a.w.excuse(v)
 		}
 	}
@@ -51,14 +51,14 @@ func (a *attempt) checkSpread() {
 // awaitsOneZone reports whether an attempt lacks a majority, and only waits for several replicas
 // that share a zone. The caller must hold w.mu.
 func (a *attempt) awaitsOneZone() bool {
-	return len(a.pending) > 1 && !layout.Spans(a.t.l, a.row.Members, func(v uint32) bool { return contains(a.pending, v) }, nil)
+	return len(a.pending) > 1 && !layout.Spans(a.t.l, a.row.Members, func(v uint32) bool { return slices.Contains(a.pending, v) }, nil)
 }
 
 // checkSilentMajority gives up an attempt whose majority needs silent volumes, if another shard
 // does without them. The caller must hold w.mu.
 func (a *attempt) checkSilentMajority() {
 	silent := a.silentVolumes()
-	awaited := func(v uint32) bool { return a.mayConfirm(v) && !contains(silent, v) }
+	awaited := func(v uint32) bool { return a.mayConfirm(v) && !slices.Contains(silent, v) }
 	if !a.t.hasMajority(a.row, awaited) && a.w.hasBetterShard(a.t, a.row) {
 		a.decide(errPlaceAgain)
 		return
@@ -74,7 +74,7 @@ func (a *attempt) checkConfinement(afterSilence bool) error {
 		return err
 	}
 	// A replica has not refused if its call was canceled, or had an old epoch.
-	willing := func(v uint32) bool { return !contains(a.pending, v) && !a.hasRefused(v) }
+	willing := func(v uint32) bool { return !slices.Contains(a.pending, v) && !a.hasRefused(v) }
 	if !a.t.spans(a.row, a.hasConfirmed, willing) {
 		return cmp.Or(a.err, errPlaceAgain)
 	}
@@ -99,7 +99,7 @@ func (a *attempt) checkConfinement(afterSilence bool) error {
 func (a *attempt) silentVolumes() (silent []uint32) {
 	s := a.w.s
 	for _, l := range a.lanes {
-		if contains(a.pending, l.number) && s.silences.check(l) {
+		if slices.Contains(a.pending, l.number) && s.silences.check(l) {
 			silent = append(silent, l.number)
 			s.failing.add(l.number, failingFor)
 		}
@@ -135,7 +135,7 @@ func (a *attempt) recheckLater() {
 // excuse records that the write goes on without a volume, even if its zone then lacks blobs. The
 // caller must hold w.mu.
 func (w *Write) excuse(volume uint32) {
-	if !contains(w.excused, volume) {
+	if !slices.Contains(w.excused, volume) {
 		w.excused = append(w.excused, volume)
 	}
 }
@@ -144,7 +144,7 @@ func (w *Write) excuse(volume uint32) {
 // newer than the attempt. The caller must hold w.mu.
 func (a *attempt) isSafeIn(t table) bool {
 	row := t.shard(a.id)
-	expected := func(v uint32) bool { return a.hasConfirmed(v) || !contains(a.w.excused, v) }
+	expected := func(v uint32) bool { return a.hasConfirmed(v) || !slices.Contains(a.w.excused, v) }
 	return t.hasMajority(row, a.hasConfirmed) && t.spans(row, a.hasConfirmed, expected)
 }
 
@@ -168,7 +168,7 @@ func (w *Write) canSpread(t table, least layout.Spread) bool {
 	if layout.SpreadOf(t.l, numbers, nil) < least {
 		return false
 	}
-	promising := func(v uint32) bool { return contains(numbers, v) }
+	promising := func(v uint32) bool { return slices.Contains(numbers, v) }
 	inUse := func(v uint32) bool { return promising(v) && w.uses(v) }
 	return slices.ContainsFunc(t.l.Shards, func(row *metapb.ShardRow) bool {
 		return t.hasMajority(row, inUse) && !w.s.hasClaimed(row) && layout.SpreadOf(t.l, row.Members, promising) >= least

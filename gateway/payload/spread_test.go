@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -210,7 +211,7 @@ func TestWriteFollowsTheMoveOfItsSecondZone(t *testing.T) {
 				written, err := w.Written(t.Context())
 				require.NoError(t, err, name)
 				require.Len(t, written.Shards[0].Confirmations, 1, name)
-				require.Equal(t, !silent, contains(written.Shards[0].Confirmations[0].Volumes, 4), name)
+				require.Equal(t, !silent, slices.Contains(written.Shards[0].Confirmations[0].Volumes, 4), name)
 				require.Equal(t, silent, time.Since(began) == layout.ZoneSilence, name)
 			})
 		}

@@ -66,7 +66,7 @@ func (t *table) hasMajority(row *metapb.ShardRow, has func(volume uint32) bool) 
 	var now, then int // the volumes that count, among the current and the future members
 	var stay int      // the number of future members
 	for _, v := range row.Members {
-		stays := !contains(row.Leaving, v)
+		stays := !slices.Contains(row.Leaving, v)
 		if stays {
 			stay++
 		}
@@ -78,7 +78,7 @@ func (t *table) hasMajority(row *metapb.ShardRow, has func(volume uint32) bool) 
 		}
 	}
 	for _, v := range row.Joining {
-		if !contains(row.Members, v) {
+		if !slices.Contains(row.Members, v) {
 			stay++
 			if has(v) {
 				then++
@@ -97,7 +97,7 @@ func (t *table) spans(row *metapb.ShardRow, has, could func(volume uint32) bool)
 	if len(row.Joining)+len(row.Leaving) == 0 {
 		return true
 	}
-	leaves := func(v uint32) bool { return contains(row.Leaving, v) }
+	leaves := func(v uint32) bool { return slices.Contains(row.Leaving, v) }
 	next := slices.DeleteFunc(writers(make([]uint32, 0, 4), row), leaves)
 	return layout.Spans(t.l, next, has, could)
 }
@@ -110,7 +110,7 @@ func quorum(n int) int { return n/2 + 1 }
 func writers(dst []uint32, row *metapb.ShardRow) []uint32 {
 	dst = append(dst, row.Members...)
 	for _, v := range row.Joining {
-		if !contains(dst, v) {
+		if !slices.Contains(dst, v) {
 			dst = append(dst, v)
 		}
 	}
@@ -121,25 +121,16 @@ func writers(dst []uint32, row *metapb.ShardRow) []uint32 {
 // last.
 func readers(dst []uint32, row *metapb.ShardRow) []uint32 {
 	for _, v := range row.Members {
-		if !contains(row.Leaving, v) {
+		if !slices.Contains(row.Leaving, v) {
 			dst = append(dst, v)
 		}
 	}
 	for _, more := range [2][]uint32{row.Joining, row.Leaving} {
 		for _, v := range more {
-			if !contains(dst, v) {
+			if !slices.Contains(dst, v) {
 				dst = append(dst, v)
 			}
 		}
 	}
 	return dst
-}
-
-func contains(s []uint32, v uint32) bool {
-	for _, x := range s {
-		if x == v {
-			return true
-		}
-	}
-	return false
 }

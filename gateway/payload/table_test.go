@@ -1,6 +1,7 @@
 package payload
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,7 +27,7 @@ func TestQuorumDependsOnShardMembers(t *testing.T) {
 			tb := table{pool: &metapb.PoolRow{Replication: replication}}
 			for want, sets := range map[bool][][]uint32{true: c.enough, false: c.few} {
 				for _, set := range sets {
-					got := tb.hasMajority(c.row, func(v uint32) bool { return contains(set, v) })
+					got := tb.hasMajority(c.row, func(v uint32) bool { return slices.Contains(set, v) })
 					require.Equal(t, want, got, "%s, %v, replication %d", c.name, set, replication)
 				}
 			}

@@ -128,7 +128,7 @@ func (w *Write) ranges() []*metapb.CounterRange {
 func (a *attempt) confirmedMembers(row *metapb.ShardRow) []uint32 {
 	out := make([]uint32, 0, len(a.confirmed))
 	for _, v := range a.confirmed {
-		if contains(row.Members, v) || contains(row.Joining, v) {
+		if slices.Contains(row.Members, v) || slices.Contains(row.Joining, v) {
 			out = append(out, v)
 		}
 	}

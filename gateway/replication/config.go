@@ -217,21 +217,6 @@ func inScope(w *metapb.WorkerRow, rule *bucketconfig.ReplicationRule, row *metap
 	})
 }
 
-// staleTriesMax limits the attempts of a configuration change that conflicts with concurrent
-// changes of the same bucket.
-const staleTriesMax = 10
-
-// retryIfStale calls do, and calls it again if it fails because the bucket's configuration was
-// changed concurrently.
-func retryIfStale(do func() error) (err error) {
-	for range staleTriesMax {
-		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
-			break
-		}
-	}
-	return err
-}
-
 // storeDocument stores a bucket document and updates c.bucket. It fails if the bucket no longer has
 // the revision of c.
 func (s *Service) storeDocument(ctx context.Context, c *config, op *metapb.SetBucketConfig) error {

@@ -121,7 +121,7 @@ func (b *promotedBucket) readPoint(ctx context.Context) error {
 	if !pairing.Unbound(b.State()) && !b.recentlyTimedOut() {
 		_ = b.meet(ctx) // The other site is expected to be down.
 	}
-	err := retryIfStale(func() error {
+	err := errs.RetryIfStale(func() error {
 		w, err := b.reloadWithWorker(ctx)
 		if err != nil {
 			return err

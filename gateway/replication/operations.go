@@ -48,7 +48,7 @@ func (s *Service) authorizedConfig(ctx context.Context, bucket string) (*config,
 // updateConfig reads and authorizes a bucket's configuration, and calls f to modify and store it.
 // It starts over if the configuration was changed concurrently.
 func (s *Service) updateConfig(ctx context.Context, bucket string, f func(*config) error) error {
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		c, err := s.authorizedConfig(ctx, bucket)
 		if err != nil {
 			return err

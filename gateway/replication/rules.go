@@ -18,7 +18,7 @@ import (
 // calls authorize before each attempt, which must authorize the caller and return the bucket row
 // that the decision was based on.
 func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.BucketRow, error), rules *bucketconfig.Replication) error {
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		b, err := authorize()
 		if err != nil {
 			return err

@@ -97,7 +97,7 @@ func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	if op.Action == metapb.PairAction_PAIR_HAND_OVER {
 		op.Position = &metapb.PeerPosition{Now: standbyrpc.Known(t.peerResponse.GetReport().GetPosition())}
 	}
-	return retryIfStale(func() error {
+	return errs.RetryIfStale(func() error {
 		err := t.Set(ctx, op)
 		if !errs.Is(err, errs.StaleIAM) {
 			return err

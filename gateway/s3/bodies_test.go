@@ -45,7 +45,7 @@ func TestHostileXML(t *testing.T) {
 		good,
 		"\uFEFF" + good,
 		"\xff\xfe" + utf16LE(good),
-		utf16LE(`<?xml version="1.0" encoding="UTF-16"?>` + good),
+		"\xff\xfe" + utf16LE(`<?xml version="1.0" encoding="UTF-16"?>`+good),
 		"<?xml version='1.0' encoding='utf8'?>\n" + good, // Python's ElementTree writes this declaration.
 		"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<!-- c -->" + good + "\n<!-- c -->",
 		strings.Replace(good, "<Tagging>", "<Tagging"+ns+">", 1),
@@ -58,6 +58,7 @@ func TestHostileXML(t *testing.T) {
 	}
 	for _, body := range []string{
 		" ", "x", "<", "<Tagging>", good + "x", good + good, "x" + good, good[:len(good)-1],
+		utf16LE(good),
 		"<!DOCTYPE Tagging>" + good,
 		`<!DOCTYPE t [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;">]>` + strings.Replace(good, "v<", "&b;<", 1),
 		strings.Replace(good, ">v<", ">&unknown;<", 1),

@@ -108,7 +108,7 @@ var otherLockOperations = []string{"CreateBucket", "PutObjectLockConfiguration",
 // RenameObject ignores no ACL or lock, because a client would expect them on the renamed object.
 // The same holds for a lock on the operations that take theirs from elsewhere.
 func isExempt(op *Operation, name string, h http.Header) bool {
-	if isLock(name) && contains(otherLockOperations, op.Name) {
+	if isLock(name) && slices.Contains(otherLockOperations, op.Name) {
 		return h.Get(name) == "OFF"
 	}
 	if op.Name != "RenameObject" {

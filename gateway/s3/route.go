@@ -176,7 +176,7 @@ func isParameter(name string) bool {
 		return true
 	}
 	low := strings.ToLower(name)
-	return strings.HasPrefix(low, "x-") || strings.HasPrefix(low, "response-") || contains(standardHeaders, low)
+	return strings.HasPrefix(low, "x-") || strings.HasPrefix(low, "response-") || slices.Contains(standardHeaders, low)
 }
 
 // HasParameter reports whether name is a query key that S3 defines, either as a subresource or as a

@@ -49,15 +49,6 @@ func headerValue(h http.Header, name string) string {
 	return ""
 }
 
-func contains(list []string, s string) bool {
-	for _, x := range list {
-		if x == s {
-			return true
-		}
-	}
-	return false
-}
-
 // hasControl reports whether s contains an ASCII control character other than tab.
 func hasControl(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7F }) >= 0

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"net/http"
+	"slices"
 
 	"minikv/internal/digest"
 )
@@ -53,7 +54,7 @@ var allConditions = []string{"If-Match", "If-None-Match", "If-Modified-Since", "
 func ParseWriteConditions(op *Operation, h http.Header) (c WriteConditions, err error) {
 	known := writeConditionsOf[op.Name]
 	for _, name := range allConditions {
-		if len(headerValues(h, name)) > 0 && !contains(known, name) {
+		if len(headerValues(h, name)) > 0 && !slices.Contains(known, name) {
 			return c, NotImplementedHeader(name)
 		}
 	}

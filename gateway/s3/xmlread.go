@@ -44,7 +44,10 @@ func ParseXML(body []byte, root string, fn func(x *XMLReader) error) error {
 	if len(body) == 0 {
 		return NewError(CodeMissingRequestBodyError, "")
 	}
-	text := textenc.Text(body)
+	text, err := textenc.Decode("the body", body)
+	if err != nil {
+		return MalformedXML()
+	}
 	known := knownCharset
 	// The body was converted from UTF-16, and its XML declaration may still name that encoding.
 	if !bytes.HasSuffix(body, text) {

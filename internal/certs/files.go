@@ -31,10 +31,10 @@ func LoadCA(dir string) (*CA, error) {
 	const op = "certs.LoadCA"
 	var p Pair
 	var err error
-	if p.Cert, err = os.ReadFile(filepath.Join(dir, CACertFile)); err != nil {
+	if p.Cert, err = textenc.ReadFile(filepath.Join(dir, CACertFile)); err != nil {
 		return nil, errs.WrapKind(op, errs.Invalid, err)
 	}
-	if p.Key, err = os.ReadFile(filepath.Join(dir, CAKeyFile)); err != nil {
+	if p.Key, err = textenc.ReadFile(filepath.Join(dir, CAKeyFile)); err != nil {
 		return nil, errs.WrapKind(op, errs.Invalid, err)
 	}
 	return ParseCA(p)
@@ -43,15 +43,15 @@ func LoadCA(dir string) (*CA, error) {
 // LoadPair is like tls.LoadX509KeyPair, but also accepts files that an editor saved with a
 // byte-order mark.
 func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := os.ReadFile(certFile)
+	cert, err := textenc.ReadFile(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := os.ReadFile(keyFile)
+	key, err := textenc.ReadFile(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(textenc.Text(cert), textenc.Text(key))
+	return tls.X509KeyPair(cert, key)
 }
 
 // SaveNode writes <node>.crt and <node>.key to dir. It returns errs.Conflict instead of overwriting

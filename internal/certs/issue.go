@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"minikv/internal/errs"
-	"minikv/internal/textenc"
 )
 
 // The default validity periods of new certificates.
@@ -73,8 +72,8 @@ func NewCA(name string, now time.Time, validity time.Duration) (*CA, error) {
 // ParseCA reads a CA from PEM.
 func ParseCA(p Pair) (*CA, error) {
 	const op = "certs.ParseCA"
-	c, _ := pem.Decode(textenc.Text(p.Cert))
-	k, _ := pem.Decode(textenc.Text(p.Key))
+	c, _ := pem.Decode(p.Cert)
+	k, _ := pem.Decode(p.Key)
 	if c == nil || c.Type != pemCert || k == nil || k.Type != pemKey {
 		return nil, errs.E(op, errs.Invalid, "expected the PEM blocks %q and %q", pemCert, pemKey)
 	}

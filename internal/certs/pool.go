@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"minikv/internal/textenc"
 )
 
 // Trust says whether a pool has the system's CAs too.
@@ -43,7 +45,7 @@ func ParsePool(text string, trust Trust) (*x509.CertPool, error) {
 
 // LoadPool is like ParsePool, for a file.
 func LoadPool(file string, trust Trust) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
+	text, err := textenc.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +65,8 @@ func SystemPoolWith(path string) (*x509.CertPool, error) {
 	if entries, err := os.ReadDir(path); err == nil {
 		pool := WithSystem.newPool()
 		for _, e := range entries {
-			// Entries that are unreadable or contain no certificate are ignored.
-			text, _ := os.ReadFile(filepath.Join(path, e.Name()))
+			// Entries that are unreadable, are not text or contain no certificate are ignored.
+			text, _ := textenc.ReadFile(filepath.Join(path, e.Name()))
 			addTo(pool, string(text))
 		}
 		return pool, nil
@@ -80,20 +82,13 @@ func addTo(pool *x509.CertPool, text string) bool {
 	return pool.AppendCertsFromPEM([]byte(CleanPEM(text)))
 }
 
-var (
-	// encodingMarks removes zero bytes and byte order marks. JSON turns a mark of UTF-16 into U+FFFD.
-	encodingMarks = strings.NewReplacer("\x00", "", "\ufeff", "", "\xff", "", "\xfe", "", "\ufffd", "")
-	// lineEnds keeps CRLF, replaces a lone CR, and separates files that lacked their last line end.
-	lineEnds = strings.NewReplacer("\r\n", "\r\n", "\r", "\n", "----------BEGIN ", "-----\n-----BEGIN ")
-)
+// lineEnds keeps CRLF, replaces a lone CR, and separates files that lacked their last line end.
+var lineEnds = strings.NewReplacer("\r\n", "\r\n", "\r", "\n", "----------BEGIN ", "-----\n-----BEGIN ")
 
-// CleanPEM converts PEM text as editors and shells save it to the form that package pem reads. Text
-// that is stored or sent to another node must pass through it, because older releases read only
-// that form.
-//
-// A bundle is often a concatenation of files, each with its own encoding and byte order mark, so it
-// cannot be decoded as a whole. Because PEM is ASCII, dropping the zero bytes converts UTF-16.
+// CleanPEM converts a bundle of PEM files to the form that package pem reads. Each file may have
+// begun with a byte order mark. Text that is stored or sent to another node must pass through it,
+// because older releases read only that form.
 func CleanPEM(text string) string {
-	// A file of only zeros must stay invalid, because an empty text means that no CA is set.
-	return cmp.Or(lineEnds.Replace(encodingMarks.Replace(text)), text)
+	// A text of only marks must stay invalid, because an empty text means that no CA is set.
+	return cmp.Or(lineEnds.Replace(strings.ReplaceAll(text, "\ufeff", "")), text)
 }

@@ -34,8 +34,6 @@ func TestSavedBundlesGiveTheCleanPool(t *testing.T) {
 		"comments":         "# Zürich\n" + a + "\nsubject=b\n" + b,
 		"UTF-16LE":         "\xff\xfe" + wide(strings.ReplaceAll(a+b, "\n", "\r\n")) + "\x00",
 		"UTF-16BE":         "\xfe\xff\x00" + wide(a+b),
-		"UTF-16 in JSON":   "\ufffd\ufffd" + wide(a+b) + "\x00",
-		"two encodings":    a + wide(b) + "\x00",
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "ca.crt")
@@ -50,6 +48,13 @@ func TestSavedBundlesGiveTheCleanPool(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBundleOfTwoEncodingsIsRefused(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	require.NoError(t, os.WriteFile(file, []byte(caText(t)+"\xff\xfe-\x00"), 0o600))
+	_, err := LoadPool(file, WithoutSystem)
+	require.ErrorContains(t, err, file+" is not text")
 }
 
 func TestTextWithoutCertificateIsRefused(t *testing.T) {

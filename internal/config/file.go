@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 
+	"minikv/internal/textenc"
+
 	"github.com/knadh/koanf/providers/rawbytes"
 	"github.com/knadh/koanf/v2"
 )
@@ -42,7 +44,7 @@ func readFile(name string) (*file, error) {
 	return f, nil
 }
 
-// ReadAll reads a file of settings, and refuses one that is larger than 1 MiB.
+// ReadAll returns the text of a file of settings, and refuses one that is larger than 1 MiB.
 func ReadAll(name string) ([]byte, error) {
 	r, err := os.Open(name)
 	if err != nil {
@@ -50,10 +52,13 @@ func ReadAll(name string) ([]byte, error) {
 	}
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, fileSizeMax+1))
-	if err == nil && len(b) > fileSizeMax {
-		err = fmt.Errorf("%s is too large; allowed: at most %d bytes", name, fileSizeMax)
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	if len(b) > fileSizeMax {
+		return nil, fmt.Errorf("%s is too large; allowed: at most %d bytes", name, fileSizeMax)
+	}
+	return textenc.Decode(name, b)
 }
 
 // decoder is a koanf.Parser that can only unmarshal.

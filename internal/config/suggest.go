@@ -1,6 +1,10 @@
 package config
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/agnivade/levenshtein"
+)
 
 // FlagHint suggests a flag or a variable in place of an unknown flag. It returns "" if it has no
 // suggestion.
@@ -36,7 +40,7 @@ func closestName(name string, all []string) string {
 	// The edit distance must be below 3, and below half of the name's length.
 	best, least := "", min(3, (len(name)+1)/2)
 	for _, known := range all {
-		d := editDistance(name, known)
+		d := levenshtein.ComputeDistance(name, known)
 		if strings.HasPrefix(name, known+"_") {
 			d = 2
 		}
@@ -45,26 +49,4 @@ func closestName(name string, all []string) string {
 		}
 	}
 	return best
-}
-
-// editDistance returns the Levenshtein distance of a and b: the number of bytes that must be
-// inserted, deleted or replaced.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		corner := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			replaced := corner
-			if a[i] != b[j] {
-				replaced++
-			}
-			corner = row[j+1]
-			row[j+1] = min(replaced, row[j]+1, corner+1)
-		}
-	}
-	return row[len(b)]
 }

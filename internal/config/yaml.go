@@ -12,14 +12,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"minikv/internal/lazyregexp"
-	"minikv/internal/textenc"
 )
 
 // ParseYAML parses a file that holds one YAML document, and returns the document's root node, or
 // nil if the file has no content. It refuses a second document, which a plain parser would drop
 // silently. Errors name the line and never quote it, because it may hold a secret.
 func ParseYAML(b []byte) (*yaml.Node, error) {
-	b = textenc.Text(b)
 	if err := findOddSpace(b); err != nil {
 		return nil, err
 	}
@@ -96,8 +94,6 @@ func explainYAML(b []byte, err error) error {
 		return errors.New("yaml: unknown anchor; put a value that starts with * or & in quotes")
 	case strings.Contains(text, "alphabetic or numeric character"):
 		return fmt.Errorf("%w; put a value that starts with * or & in quotes", err)
-	case strings.Contains(text, "UTF-8"):
-		return fmt.Errorf("%w; save the file as UTF-8", err)
 	}
 	return err
 }

@@ -9,11 +9,11 @@ package iceberg
 // it purged, as with the catalog's objects, which clients can write through S3.
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"strings"
+	"uuid"
 )
 
 const (
@@ -30,13 +30,7 @@ var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:x
 func IsUUID(s string) bool { return uuidPattern.MatchString(s) }
 
 // NewUUID returns a random UUID (RFC 9562, version 4).
-func NewUUID() string {
-	var b [16]byte
-	rand.Read(b[:]) // never fails
-	b[6] = b[6]&0x0f | 0x40
-	b[8] = b[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
+func NewUUID() string { return uuid.NewV4().String() }
 
 // NewUUIDIn returns the UUID of a new table whose directory is empty. It has 74 random bits.
 func NewUUIDIn(directory string) string { return withHash(NewUUID(), directory) }

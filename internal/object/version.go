@@ -3,7 +3,7 @@ package object
 import (
 	"encoding/binary"
 	"encoding/hex"
-	"strings"
+	"uuid"
 
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -29,7 +29,7 @@ type Versioned interface {
 // the id cannot be evaded.
 func VersionID(v Versioned) string {
 	if u := v.GetUuid(); len(u) == UUIDLen {
-		return uuidText(u)
+		return uuid.UUID(u).String()
 	}
 	return VersionText(v.GetVersion(), v.GetNullVersion())
 }
@@ -46,21 +46,16 @@ func CheckVersionID(s string) error {
 // UUIDLen is the length of the UUID of an imported version, in bytes.
 const UUIDLen = 16
 
-func uuidText(u []byte) string {
-	h := hex.EncodeToString(u)
-	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
-}
-
 // ParseUUID parses a version id that is a UUID in lower case, with hyphens.
-func ParseUUID(s string) (uuid []byte, ok bool) {
+func ParseUUID(s string) (id []byte, ok bool) {
 	if len(s) != 2*UUIDLen+4 {
 		return nil, false
 	}
-	uuid, err := hex.DecodeString(strings.ReplaceAll(s, "-", ""))
-	if err != nil || len(uuid) != UUIDLen || uuidText(uuid) != s {
+	parsed, err := uuid.Parse(s)
+	if err != nil || parsed.String() != s {
 		return nil, false
 	}
-	return uuid, true
+	return parsed[:], true
 }
 
 // VersionText formats the id of a version without a UUID: 24 lower-case hexadecimal digits, or

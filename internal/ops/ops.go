@@ -187,7 +187,10 @@ func decode(op string, request []byte, q any) error {
 	if len(request) > RequestMax {
 		return errs.E(op, errs.LimitExceeded, "a request of %d bytes; at most %d are allowed", len(request), RequestMax)
 	}
-	request = textenc.Text(request)
+	request, err := textenc.Decode("the request", request)
+	if err != nil {
+		return errs.WrapKind(op, errs.Invalid, err)
+	}
 	if len(bytes.TrimSpace(request)) > 0 {
 		d := json.NewDecoder(bytes.NewReader(request))
 		d.DisallowUnknownFields()

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"minikv/internal/lazyregexp"
+
+	"github.com/agnivade/levenshtein"
 )
 
 // Problem is a part of a policy that is valid enough to be stored, but cannot do what its author
@@ -210,24 +212,10 @@ const nameMax = 200
 // nearest returns the candidate with the smallest Levenshtein distance to a name, ignoring case.
 func nearest(name string, candidates []string) (best string, distance int) {
 	a := strings.ToLower(name[:min(len(name), nameMax)])
-	row := make([]int, len(a)+1)
 	for _, candidate := range candidates {
 		b := strings.ToLower(candidate[:min(len(candidate), nameMax)])
-		for i := range row {
-			row[i] = i
-		}
-		for j := range len(b) {
-			diagonal := row[0]
-			row[0]++
-			for i := range len(a) {
-				if a[i] != b[j] {
-					diagonal++
-				}
-				diagonal, row[i+1] = row[i+1], min(diagonal, row[i]+1, row[i+1]+1)
-			}
-		}
-		if best == "" || row[len(a)] < distance {
-			best, distance = candidate, row[len(a)]
+		if d := levenshtein.ComputeDistance(a, b); best == "" || d < distance {
+			best, distance = candidate, d
 		}
 	}
 	return best, distance

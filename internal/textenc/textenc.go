@@ -1,54 +1,38 @@
-// Package textenc decodes text files as editors save them: with a byte order mark (BOM), or in
-// UTF-16. Its only function, [Text], converts them to plain UTF-8.
+// Package textenc turns the bytes of a file or a request into text. Notepad and PowerShell begin
+// files with a byte order mark, and often write UTF-16.
 package textenc
 
 import (
 	"bytes"
-	"encoding/binary"
-	"unicode/utf16"
+	"errors"
+	"fmt"
+	"os"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Text converts b to UTF-8 without a byte order mark. Notepad and PowerShell begin files with such
-// a mark, and often write UTF-16. Without a mark, UTF-16 is recognized by the zero byte in its
-// first character, so Text suits only formats that begin with an ASCII character. Any other input
-// is returned unchanged.
-func Text(b []byte) []byte {
-	if rest, ok := bytes.CutPrefix(b, []byte("\ufeff")); ok {
-		return rest
+// ErrNotText is the error for bytes that are not valid text, or have a zero byte.
+var ErrNotText = errors.New("is not text; save it as UTF-8, without zero bytes")
+
+// Decode returns b as UTF-8 without a byte order mark. b is UTF-8 unless such a mark says UTF-16.
+// The error begins with name, and quotes nothing of b, which may be a secret.
+func Decode(name string, b []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+	wasUTF16 := !bytes.HasSuffix(b, text)
+	hasReplacement := wasUTF16 && bytes.Contains(text, []byte(string(utf8.RuneError)))
+	if err != nil || hasReplacement || !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+		return nil, fmt.Errorf("%s %w", name, ErrNotText)
 	}
-	if len(b) < 2 || len(b)%2 != 0 {
-		return b
-	}
-	switch {
-	case b[0] == 0xff && b[1] == 0xfe:
-		return fromUTF16(b, 2, binary.LittleEndian)
-	case b[0] == 0xfe && b[1] == 0xff:
-		return fromUTF16(b, 2, binary.BigEndian)
-	case b[0] != 0 && b[1] == 0:
-		return fromUTF16(b, 0, binary.LittleEndian)
-	case b[0] == 0 && b[1] != 0:
-		return fromUTF16(b, 0, binary.BigEndian)
-	}
-	return b
+	return text, nil
 }
 
-// fromUTF16 converts b to UTF-8, skipping a byte order mark of mark bytes. It returns b unchanged
-// if b has an unpaired surrogate, because a replacement character could make two different names
-// equal.
-func fromUTF16(b []byte, mark int, order binary.ByteOrder) []byte {
-	out := make([]byte, 0, len(b)/2+len(b)/8)
-	for i := mark; i < len(b); i += 2 {
-		r := rune(order.Uint16(b[i:]))
-		if utf16.IsSurrogate(r) {
-			if i += 2; i >= len(b) {
-				return b
-			}
-			if r = utf16.DecodeRune(r, rune(order.Uint16(b[i:]))); r == utf8.RuneError {
-				return b
-			}
-		}
-		out = utf8.AppendRune(out, r)
+// ReadFile returns the decoded contents of a file.
+func ReadFile(name string) ([]byte, error) {
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
 	}
-	return out
+	return Decode(name, b)
 }

@@ -15,8 +15,8 @@ const (
 	OverlapMax = 64
 	// SlowFrom is the least latency at which calls may overlap.
 	SlowFrom = 2 * OverlapGap
-	// latencyPeriod is the length of a period. Latency remembers the last two that had a call.
-	latencyPeriod = time.Second
+	// Latency remembers the last two periods that had a call.
+	latencyPeriod, latencyPeriods = time.Second, 2
 )
 
 // Latency tracks the least time that a recent call took. A busy machine delays some calls, but a
@@ -27,21 +27,18 @@ const (
 type Latency struct {
 	least atomic.Int64
 
-	mu                sync.Mutex
-	began             time.Time     // when the current period began
-	current, previous time.Duration // the least latency of each period
+	mu     sync.Mutex
+	recent Minimum
 }
 
 // Observe records the duration of a successful call.
 func (l *Latency) Observe(took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.began) >= latencyPeriod {
-		l.began = time.Now()
-		l.previous, l.current = l.current, took
+	l.recent.Add(took, time.Now(), latencyPeriod, latencyPeriods)
+	if l.recent.Periods() == latencyPeriods {
+		l.least.Store(int64(l.recent.Value()))
 	}
-	l.current = min(l.current, took)
-	l.least.Store(int64(min(l.current, l.previous)))
 }
 
 // Least returns the least duration of a recent call.

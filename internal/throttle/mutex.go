@@ -1,6 +1,9 @@
 package throttle
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Mutex is a lock that may be held while its owner waits for the network, a disk or a timer. Under
 // testing/synctest, the fake clock does not advance while a goroutine waits for a sync.Mutex, so
@@ -17,6 +20,16 @@ func (m *Mutex) channel() chan struct{} {
 
 // Lock blocks until it has acquired the lock.
 func (m *Mutex) Lock() { m.channel() <- struct{}{} }
+
+// LockContext is like Lock, but gives up when ctx ends.
+func (m *Mutex) LockContext(ctx context.Context) error {
+	select {
+	case m.channel() <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 // TryLock acquires the lock if it is free, and reports whether it succeeded.
 func (m *Mutex) TryLock() bool {

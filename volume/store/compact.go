@@ -28,7 +28,7 @@ const compactStep = 1 << 20
 
 // compaction is the lock that allows one compaction at a time, and the progress of that compaction.
 type compaction struct {
-	token chan struct{} // holds one token while no compaction is running
+	throttle.Mutex
 
 	segment     atomic.Uint64 // number of the segment being compacted, or 0
 	done, total atomic.Int64  // bytes of live records copied so far, and in total
@@ -154,14 +154,14 @@ func (r *compactRun) run(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := r.st.compaction.lock(ctx); err != nil {
+		if err := r.st.compaction.LockContext(ctx); err != nil {
 			return err
 		}
 		some, err := r.st.compactNext(ctx, r.dead, r.upTo, func(s *seg, n int) {
 			r.done += int64(n)
 			r.reportProgress(s)
 		})
-		r.st.compaction.unlock()
+		r.st.compaction.Unlock()
 		if errors.Is(err, errCopiesHeld) && !r.st.freeing.paused() {
 			if err := throttle.Sleep(ctx, confirmationPoll); err != nil {
 				return err
@@ -202,35 +202,13 @@ func (st *Store) bytesToCopy(dead float64, upTo uint64) int64 {
 	return n
 }
 
-// lock waits until no other compaction is running, or until ctx is canceled.
-func (c *compaction) lock(ctx context.Context) error {
-	select {
-	case <-c.token:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// tryLock acquires the compaction lock if it is free, and reports whether it did.
-func (c *compaction) tryLock() bool {
-	select {
-	case <-c.token:
-		return true
-	default:
-		return false
-	}
-}
-
-func (c *compaction) unlock() { c.token <- struct{}{} }
-
 // compactOne acquires the compaction lock and compacts the segment with the largest dead fraction,
 // if any segment qualifies under deadMin. It reports whether it made progress.
 func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) {
-	if err := st.compaction.lock(ctx); err != nil {
+	if err := st.compaction.LockContext(ctx); err != nil {
 		return false, err
 	}
-	defer st.compaction.unlock()
+	defer st.compaction.Unlock()
 	return st.compactUnlessHeld(ctx, deadMin)
 }
 

@@ -46,10 +46,10 @@ func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 func (st *Store) markForErasure(ctx context.Context) (marked []*seg, err error) {
 	// Wait for a running compaction, which could still append a copy of a blob that has since been
 	// dropped.
-	if err := st.compaction.lock(ctx); err != nil {
+	if err := st.compaction.LockContext(ctx); err != nil {
 		return nil, err
 	}
-	defer st.compaction.unlock()
+	defer st.compaction.Unlock()
 	for _, s := range slices.Collect(maps.Values(*st.segments.Load())) {
 		dead, err := st.hasDeadBytes(ctx, s)
 		if (*st.segments.Load())[uint32(s.Number)] != s {

@@ -201,11 +201,11 @@ func (st *Store) Tidy(ctx context.Context) error {
 	if err := st.tidy(inner); err != nil {
 		return err
 	}
-	if st.o.CompactDead <= 0 || !st.compaction.tryLock() {
+	if st.o.CompactDead <= 0 || !st.compaction.TryLock() {
 		return nil
 	}
 	some, err := st.compactUnlessHeld(inner, st.compactionThreshold())
-	st.compaction.unlock()
+	st.compaction.Unlock()
 	if err != nil {
 		return err
 	}

@@ -43,8 +43,6 @@ func Open(dir string, o Options) (*Store, error) {
 	st.small = newLog(st, segment.Small, o.smallGroup())
 	st.large = newLog(st, segment.Large, o.largeGroup())
 	st.janitor.init(st)
-	st.compaction.token = make(chan struct{}, 1)
-	st.compaction.unlock()
 	if err := st.open(); err != nil {
 		st.abortOpen()
 		return nil, errs.Wrap(op, err)

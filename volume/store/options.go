@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"time"
@@ -134,25 +135,25 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	setDefault(&o.FsyncInterval, 100*time.Millisecond)
-	setDefault(&o.SmallSegment, 64*mib)
-	setDefault(&o.LargeSegment, 256*mib)
-	setDefault(&o.FirstSegment, min(8*mib, o.SmallSegment))
-	setDefault(&o.LargeBlob, 64<<10)
-	setDefault(&o.BlobMax, record.DataMax)
-	setDefault(&o.GroupBytes, 4<<20)
-	setDefault(&o.Certify, time.Second)
-	setDefault(&o.LazyFlush, 50*time.Millisecond)
-	setDefault(&o.Tidy, time.Second)
-	setDefault(&o.CompactDead, 0.5)
-	setDefault(&o.CompactRate, 64*mib)
-	setDefault(&o.ScrubRate, scrubRateAdaptive)
-	setDefault(&o.ScrubInterval, 30*24*time.Hour)
-	setDefault(&o.ScrubNowRate, 128*mib)
-	setDefault(&o.Volumes, 1)
-	setDefault(&o.OverlayMax, int(max(o.memoryCap(100_000, 4096), 10_000)))
-	setDefault(&o.zeroCopyMin, 64<<10)
-	setDefault(&o.earlyIndexMin, 8)
+	o.FsyncInterval = cmp.Or(o.FsyncInterval, 100*time.Millisecond)
+	o.SmallSegment = cmp.Or(o.SmallSegment, 64*mib)
+	o.LargeSegment = cmp.Or(o.LargeSegment, 256*mib)
+	o.FirstSegment = cmp.Or(o.FirstSegment, min(8*mib, o.SmallSegment))
+	o.LargeBlob = cmp.Or(o.LargeBlob, 64<<10)
+	o.BlobMax = cmp.Or(o.BlobMax, record.DataMax)
+	o.GroupBytes = cmp.Or(o.GroupBytes, 4<<20)
+	o.Certify = cmp.Or(o.Certify, time.Second)
+	o.LazyFlush = cmp.Or(o.LazyFlush, 50*time.Millisecond)
+	o.Tidy = cmp.Or(o.Tidy, time.Second)
+	o.CompactDead = cmp.Or(o.CompactDead, 0.5)
+	o.CompactRate = cmp.Or(o.CompactRate, 64*mib)
+	o.ScrubRate = cmp.Or(o.ScrubRate, scrubRateAdaptive)
+	o.ScrubInterval = cmp.Or(o.ScrubInterval, 30*24*time.Hour)
+	o.ScrubNowRate = cmp.Or(o.ScrubNowRate, 128*mib)
+	o.Volumes = cmp.Or(o.Volumes, 1)
+	o.OverlayMax = cmp.Or(o.OverlayMax, int(max(o.memoryCap(100_000, 4096), 10_000)))
+	o.zeroCopyMin = cmp.Or(o.zeroCopyMin, 64<<10)
+	o.earlyIndexMin = cmp.Or(o.earlyIndexMin, 8)
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
@@ -171,13 +172,6 @@ func (o Options) withDefaults() Options {
 
 // memoryCap is memlimit.Cap for this volume's share of the memory limit.
 func (o *Options) memoryCap(n, divisor int64) int64 { return memlimit.Cap(n, divisor*int64(o.Volumes)) }
-
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
-}
 
 // validate returns errs.Invalid if the configured sizes do not fit together.
 func (o *Options) validate() error {

@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net/http"
-	"os"
 
 	"minikv/internal/textenc"
 )
@@ -25,11 +24,11 @@ func (c *Client) Open(ctx context.Context) bool {
 // pinCertificate makes t accept only the first certificate in a PEM file, regardless of the host
 // names in that certificate.
 func pinCertificate(t *tls.Config, file string) error {
-	text, err := os.ReadFile(file)
+	text, err := textenc.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("reading the server's certificate: %w", err)
 	}
-	leaf, _ := pem.Decode(textenc.Text(text))
+	leaf, _ := pem.Decode(text)
 	if leaf == nil {
 		return fmt.Errorf("%s contains no PEM certificate", file)
 	}

@@ -124,7 +124,7 @@ func newPolicyCheck(e *env) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		q := request{"PolicyDocument": strings.TrimPrefix(string(text), "\ufeff"), "Kind": *kind, "Bucket": *bucket, "Principal": *as}
+		q := request{"PolicyDocument": string(text), "Kind": *kind, "Bucket": *bucket, "Principal": *as}
 		if *action != "" {
 			check, err := newCheck(*action, *on, *with)
 			if err != nil {

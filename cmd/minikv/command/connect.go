@@ -15,6 +15,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/node/datadir"
+	"minikv/internal/textenc"
 )
 
 const (
@@ -154,7 +155,7 @@ func (c *connection) readConfig() (map[string]string, error) {
 		}
 		name = filepath.Join(dir, "minikv", "client.yaml")
 	}
-	b, err := os.ReadFile(name)
+	b, err := textenc.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) && c.config == "" {
 		return nil, nil
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -122,7 +121,7 @@ func showKey(e *env, k *identity.AccessKey) error {
 // about mistakes in the policy.
 func policyFile(e *env, name string) (string, error) {
 	content, err := readPolicy(e.in, name)
-	text := strings.TrimPrefix(string(content), "\ufeff")
+	text := string(content)
 	if err == nil && text == "" {
 		return "", usagef("the policy in %s is empty", name)
 	}

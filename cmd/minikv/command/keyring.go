@@ -78,7 +78,11 @@ func formerSecret(e *env, name string) (string, error) {
 		from = f
 	}
 	text, err := io.ReadAll(io.LimitReader(from, formerSecretMax))
-	return strings.TrimSpace(string(textenc.Text(text))), err
+	if err != nil {
+		return "", err
+	}
+	text, err = textenc.Decode(inputName(name), text)
+	return strings.TrimSpace(string(text)), err
 }
 
 func showKeyring(e *env, st *keyring.Status) error {

@@ -104,8 +104,11 @@ func (e *env) readPasswordLines(prompts []string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the password from standard input: %w", err)
 	}
-	text := string(textenc.Text(content))
-	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
+	text, err := textenc.Decode(inputName("-"), content)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	lines := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) != len(prompts) || len(content) > passwordInputMax {
 		return nil, usagef("standard input must have only one short line with the %s", strings.ToLower(strings.Join(prompts, ", and one with the ")))
 	}
@@ -114,7 +117,7 @@ func (e *env) readPasswordLines(prompts []string) ([]string, error) {
 			fmt.Fprintf(e.err, "minikv: the %s begins or ends with white space, which counts as part of it\n", strings.ToLower(prompts[i]))
 		}
 	}
-	return lines, checkPasswordEncoding(text)
+	return lines, nil
 }
 
 // checkPasswordEncoding refuses invalid UTF-8, which the JSON encoder would silently replace.

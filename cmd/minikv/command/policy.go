@@ -94,7 +94,21 @@ func readPolicy(in io.Reader, name string) (text []byte, err error) {
 	} else if text, err = os.ReadFile(name); err != nil {
 		err = usageError{err}
 	}
-	return bytes.TrimLeft(textenc.Text(text), " \t\r\n"), err
+	if err != nil {
+		return nil, err
+	}
+	if text, err = textenc.Decode(inputName(name), text); err != nil {
+		return nil, usageError{err}
+	}
+	return bytes.TrimLeft(text, " \t\r\n"), nil
+}
+
+// inputName names a file argument in a message.
+func inputName(file string) string {
+	if file == "-" {
+		return "standard input"
+	}
+	return file
 }
 
 func policyRequest(simulation *condkeys.Simulation, action, on, as, ownerID string, with []string) (*iam.Request, error) {

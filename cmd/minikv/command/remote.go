@@ -13,6 +13,7 @@ import (
 	"minikv/cmd/minikv/client"
 	"minikv/internal/certs"
 	"minikv/internal/ops"
+	"minikv/internal/textenc"
 	"minikv/internal/units"
 )
 
@@ -58,7 +59,7 @@ func (r *remoteFlags) read() (err error) {
 		}
 	}
 	if r.caFile != "" {
-		pem, err := os.ReadFile(r.caFile)
+		pem, err := textenc.ReadFile(r.caFile)
 		if err != nil {
 			return usagef("--remote-ca-cert: %v", err)
 		}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -22,12 +23,7 @@ func table(w io.Writer, header string, rows [][]string) error {
 func bytesText(n uint64) string { return ops.BytesText(n) }
 
 // orDash returns s, or "-" if s is empty.
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func orDash(s string) string { return cmp.Or(s, "-") }
 
 func yesNo(b bool) string {
 	if b {

@@ -76,7 +76,10 @@ func (e statusError) HTTPStatusCode() int { return e.status }
 func notFound(text string) error { return statusError{http.StatusNotFound, text} }
 
 func (s *Store) bucket(name string) *s3client.Bucket {
-	retry := func(ctx context.Context, _ *s3client.Request, send func(context.Context) error) error {
+	retry := func(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
+		if q.Stream != nil { // s3client.Upload repeats these
+			return send(ctx)
+		}
 		return s3client.Retry(ctx, func() error { return send(ctx) })
 	}
 	return &s3client.Bucket{Client: s.client, Name: name, Around: retry}

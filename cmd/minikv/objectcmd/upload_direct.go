@@ -1,15 +1,17 @@
 package objectcmd
 
 import (
-	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 	"sync/atomic"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"golang.org/x/sync/errgroup"
 
 	"minikv/internal/client/s3client"
 )
@@ -25,13 +27,12 @@ const (
 func partSize(size int64) int64 { return max(partBytes, size/partsMax+1) }
 
 // directUpload sends a regular file without holding it in memory, where the SDK's upload manager
-// takes 64 MiB for each upload. Signing and repeating a request read the file again.
+// takes 64 MiB for each upload. Hashing and repeating a request read the file again.
 type directUpload struct {
 	*Run
 	item     *Result
-	file     *steadyFile
-	checksum types.ChecksumAlgorithm
-	client   *s3.Client
+	sections map[int64]*section // of the whole file or of its parts, by offset
+	checksum bool
 	fail     context.CancelCauseFunc
 }
 
@@ -40,93 +41,92 @@ type directUpload struct {
 func (r *Run) sendFile(ctx context.Context, item *Result, f *steadyFile, u Upload) (string, error) {
 	reading, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	d := directUpload{Run: r, item: item, file: f, checksum: types.ChecksumAlgorithm(u.Checksum), fail: fail}
-	d.client = s3.New(r.client.SDK.Options(), append(u.options(), d.countBodies)...)
+	d := directUpload{Run: r, item: item, sections: map[int64]*section{}, checksum: u.Checksum != "", fail: fail}
+	upload := &s3client.Upload{
+		Key: item.Target.Key, Header: u.Header, Condition: s3client.Condition{Absent: u.IfAbsent}, Size: item.Size,
+		Hash: d.hash, Data: d.send, Tries: s3client.AttemptsMax, Parallel: min(r.parallel(), partsParallelMax),
+	}
 	send := d.sendWhole
 	if item.Size >= multipartBytesMin {
 		send = d.sendParts
 	}
-	etag, err := send(reading)
+	done, err := send(reading, f, upload)
 	readFailed := reading.Err() != nil && ctx.Err() == nil
 	if err != nil && readFailed {
 		return "", context.Cause(reading)
 	}
-	return plainETag(etag), err
-}
-
-func (d directUpload) sendWhole(ctx context.Context) (etag *string, _ error) {
-	to, body := d.item.Target, d.body(d.file.section(0, d.item.Size))
-	out, err := d.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &to.Bucket, Key: &to.Key, Body: body, ChecksumAlgorithm: d.checksum})
-	if err != nil {
-		return nil, err
+	if u.IfAbsent && s3client.Status(err) == http.StatusPreconditionFailed {
+		return "", errExists
 	}
-	return out.ETag, nil
+	return done.ETag, err
 }
 
-func (d directUpload) sendParts(ctx context.Context) (etag *string, _ error) {
+func (d directUpload) sendWhole(ctx context.Context, f *steadyFile, u *s3client.Upload) (s3client.Uploaded, error) {
+	d.sections[0] = f.section(0, u.Size)
+	return d.bucket(d.item.Target.Bucket).Attempt(ctx, u)
+}
+
+func (d directUpload) sendParts(ctx context.Context, f *steadyFile, u *s3client.Upload) (done s3client.Uploaded, err error) {
+	for offset, step := int64(0), partSize(u.Size); offset < u.Size; offset += step {
+		part := s3client.Part{Offset: offset, Size: min(step, u.Size-offset)}
+		u.Parts, d.sections[offset] = append(u.Parts, part), f.section(offset, part.Size)
+	}
+	if d.checksum {
+		u.ChecksumAlgorithm, u.ChecksumType = syncChecksum, "COMPOSITE"
+	}
+	u.Check = func([]string) error { return f.verify(slices.Collect(maps.Values(d.sections))...) }
 	to := d.item.Target
-	create := &s3.CreateMultipartUploadInput{Bucket: &to.Bucket, Key: &to.Key, ChecksumAlgorithm: d.checksum}
-	begun, err := d.client.CreateMultipartUpload(ctx, create)
-	if err != nil {
-		return nil, err
+	bucket := d.bucket(to.Bucket)
+	if u.ID, err = bucket.Begin(ctx, u); err != nil {
+		return done, err
 	}
-	etag, err = d.complete(ctx, begun.UploadId)
-	if err == nil {
-		return etag, nil
+	if done, err = bucket.Attempt(ctx, u); err == nil {
+		return done, nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-	defer cancel()
-	in := &s3.AbortMultipartUploadInput{Bucket: &to.Bucket, Key: &to.Key, UploadId: begun.UploadId}
-	if _, abortErr := d.client.AbortMultipartUpload(ctx, in); abortErr != nil && s3client.Code(abortErr) != "NoSuchUpload" {
+	if abortErr := bucket.Abort(ctx, u, u.ID); abortErr != nil && s3client.Code(abortErr) != "NoSuchUpload" {
 		d.warnOnce(to.String(), "the unfinished upload to %q stays on the server, because it could not be aborted", to)
 	}
-	return nil, err
+	return done, err
 }
 
-// complete uploads all parts, and joins them.
-func (d directUpload) complete(ctx context.Context, id *string) (etag *string, _ error) {
-	to, size := d.item.Target, d.item.Size
-	step := partSize(size)
-	parts := make([]types.CompletedPart, (size+step-1)/step)
-	sections := make([]*section, len(parts))
-	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(min(d.parallel(), partsParallelMax))
-	for i := 0; i < len(parts) && running.Err() == nil; i++ {
-		offset := int64(i) * step
-		sections[i] = d.file.section(offset, min(step, size-offset))
-		in := &s3.UploadPartInput{
-			Bucket: &to.Bucket, Key: &to.Key, UploadId: id, PartNumber: new(int32(i + 1)), Body: d.body(sections[i]), ChecksumAlgorithm: d.checksum,
-		}
-		group.Go(func() error {
-			out, err := d.client.UploadPart(running, in)
-			if err == nil {
-				parts[i] = types.CompletedPart{PartNumber: in.PartNumber, ETag: out.ETag, ChecksumCRC32C: out.ChecksumCRC32C}
-			}
-			return err
-		})
+// hash returns the digests of a section. Without TLS, only the signature protects the data.
+func (d directUpload) hash(offset, size int64) (http.Header, error) {
+	h, signs := http.Header{}, strings.HasPrefix(d.client.String(), "http:")
+	if !signs && !d.checksum {
+		return h, nil
 	}
-	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+	s, sum, into := d.sections[offset], sha256.New(), io.Discard
+	if signs {
+		into = sum
+	}
+	if _, err := io.Copy(into, io.NewSectionReader(s, offset, size)); err != nil {
 		return nil, err
 	}
-	if err := d.file.verify(sections...); err != nil {
-		return nil, err
+	if signs {
+		h.Set(s3client.PayloadHashHeader, hex.EncodeToString(sum.Sum(nil)))
 	}
-	out, err := d.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
-		Bucket: &to.Bucket, Key: &to.Key, UploadId: id, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}, MpuObjectSize: &size,
-	})
+	if d.checksum {
+		h.Set("X-Amz-Checksum-"+syncChecksum, base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, s.sum)))
+	}
+	return h, nil
+}
+
+// send makes one attempt to send a section, and counts its bytes as progress.
+func (d directUpload) send(_ context.Context, offset, size int64, request func(io.Reader) error) error {
+	var sent atomic.Int64
+	body := io.NewSectionReader(fatalReads{d.sections[offset], d.fail}, offset, size)
+	err := request(meter{body, func(n int64) {
+		sent.Add(n)
+		d.count(d.item, n)
+	}})
 	if err != nil {
-		return nil, err
+		d.count(d.item, -sent.Load())
 	}
-	return out.ETag, nil
+	return err
 }
 
-// body returns a section as the body of one request.
-func (d directUpload) body(s *section) io.ReadSeeker {
-	return io.NewSectionReader(fatalReads{s, d.fail}, s.start, s.end-s.start)
-}
-
-// fatalReads ends an upload after a failed read. The SDK would repeat the request, as after a
-// broken connection.
+// fatalReads ends an upload after a failed read, which would else be repeated like a broken
+// connection.
 type fatalReads struct {
 	io.ReaderAt
 	fail context.CancelCauseFunc
@@ -138,29 +138,4 @@ func (f fatalReads) ReadAt(p []byte, offset int64) (int, error) {
 		f.fail(err)
 	}
 	return n, err
-}
-
-// countBodies counts the file's bytes as they are sent, and not as they are signed.
-func (d directUpload) countBodies(o *s3.Options) {
-	next := o.HTTPClient
-	o.HTTPClient = s3client.HTTP(func(req *http.Request) (*http.Response, error) {
-		if req.Method != http.MethodPut || req.Body == nil {
-			return next.Do(req)
-		}
-		var sent atomic.Int64
-		req.Body = readCloser{meter{req.Body, func(n int64) {
-			sent.Add(n)
-			d.count(d.item, n)
-		}}, req.Body}
-		resp, err := next.Do(req)
-		if err != nil || resp.StatusCode != http.StatusOK {
-			d.count(d.item, -sent.Swap(0))
-		}
-		return resp, err
-	})
-}
-
-type readCloser struct {
-	io.Reader
-	io.Closer
 }

@@ -68,7 +68,7 @@ func (r *Run) sendRegularFile(ctx context.Context, c *Copy, item *Result, file *
 	if code := s3client.Code(err); code == "XAmzContentSHA256Mismatch" || code == "BadDigest" {
 		return "", errChanged
 	}
-	return etag, c.explainExisting(err)
+	return etag, err
 }
 
 func typeHeader(p Path) http.Header { return http.Header{"Content-Type": {ContentType(p.Key)}} }

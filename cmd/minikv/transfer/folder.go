@@ -124,8 +124,11 @@ func (*Folder) readManifest(dir string) (*manifest, error) {
 	if err != nil {
 		return nil, nil //nolint:nilerr // the directory is not an export
 	}
+	if b, err = textenc.Decode(name, b); err != nil {
+		return nil, err
+	}
 	a := &manifest{}
-	if err := json.Unmarshal(textenc.Text(b), a); err != nil || a.Format != exportFormat {
+	if err := json.Unmarshal(b, a); err != nil || a.Format != exportFormat {
 		return nil, fmt.Errorf("%s is of a format that this version does not know (%w)", name, err)
 	}
 	return a, nil

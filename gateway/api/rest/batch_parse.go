@@ -9,7 +9,6 @@ import (
 	"mime"
 	"net/http"
 	"strings"
-	"unicode/utf8"
 
 	"minikv/internal/textenc"
 )
@@ -78,7 +77,10 @@ func checkJSONType(v string) error {
 // stops as soon as there are more than batchOpsMax operations, because two bytes of JSON can decode
 // to an operation of over a hundred bytes.
 func parseBatch(text []byte) ([]batchOp, error) {
-	text = textenc.Text(text)
+	text, err := textenc.Decode("the body", text)
+	if err != nil {
+		return nil, malformed("The body is not UTF-8, or has a zero byte.")
+	}
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
@@ -196,12 +198,9 @@ func malformed(format string, args ...any) *Error {
 	return newError(http.StatusBadRequest, "MalformedJSON", fmt.Sprintf(format, args...))
 }
 
-// checkText refuses JSON text with invalid UTF-8 or lone surrogates. encoding/json would replace
-// both with U+FFFD, which would turn different keys into the same key.
+// checkText refuses JSON text with lone surrogates. encoding/json would replace
+// them with U+FFFD, which would turn different keys into the same key.
 func checkText(text []byte) error {
-	if !utf8.Valid(text) {
-		return malformed("The body is not UTF-8.")
-	}
 	for i := bytes.IndexByte(text, '\\'); i >= 0 && i+1 < len(text); {
 		next := i + 2
 		if text[i+1] == 'u' {

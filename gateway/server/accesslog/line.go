@@ -1,6 +1,7 @@
 package accesslog
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 )
@@ -60,7 +61,7 @@ func (e *Entry) Append(b []byte) []byte {
 			b = append(b, '-')
 		}
 	}
-	b = appendText(b, orDash(e.Owner), false)
+	b = appendText(b, cmp.Or(e.Owner, "-"), false)
 	field(e.Bucket)
 	b = e.At.UTC().AppendFormat(append(b, ' '), "[02/Jan/2006:15:04:05 -0700]")
 	field(e.Address)
@@ -92,13 +93,6 @@ func (e *Entry) Append(b []byte) []byte {
 	}
 	field(e.Region)
 	return append(b, '\n')
-}
-
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
 }
 
 // textMax is the most bytes of client-supplied text that are written to one field, before escaping.

@@ -8,6 +8,7 @@ import (
 
 	"minikv/gateway/payload"
 	"minikv/gateway/s3"
+	"minikv/internal/errs"
 	"minikv/internal/memlimit"
 	"minikv/internal/textenc"
 )
@@ -88,9 +89,13 @@ func CheckElements(text []byte) error {
 	if len(text) <= freeBodyBytes {
 		return nil
 	}
+	text, err := textenc.Decode("the body", text)
+	if err != nil {
+		return errs.WrapKind("", errs.Invalid, err)
+	}
 	var commas, length int64
 	var quoted, escaped bool
-	for _, b := range textenc.Text(text) {
+	for _, b := range text {
 		switch {
 		case escaped:
 			escaped = false

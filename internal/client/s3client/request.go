@@ -42,13 +42,16 @@ type Request struct {
 	Body   string
 
 	// Stream, if Size is not 0, is a body of Size bytes that is sent instead of Body. The signature
-	// does not cover it.
+	// covers it only if Header has PayloadHashHeader.
 	Stream io.Reader
 	Size   int64
 
 	// check, if set, is a condition that a Bucket tests with HEAD before each attempt.
 	check Condition
 }
+
+// PayloadHashHeader has the hexadecimal SHA-256 of a body.
+const PayloadHashHeader = "X-Amz-Content-Sha256"
 
 // Error is the error for a response with a status of 300 or higher.
 type Error struct {
@@ -107,7 +110,7 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	u.RawPath = httpbinding.EscapePath(u.Path, false)
 	u.RawQuery = encodeQuery(q.Query)
 	body, size := q.Stream, q.Size
-	payload := "UNSIGNED-PAYLOAD" // a stream cannot be hashed in advance
+	payload := cmp.Or(q.Header.Get(PayloadHashHeader), "UNSIGNED-PAYLOAD")
 	if size == 0 {
 		sum := sha256.Sum256([]byte(q.Body))
 		body, size = strings.NewReader(q.Body), int64(len(q.Body))
@@ -124,7 +127,7 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
 	if keys, err := c.cfg.Credentials.Retrieve(ctx); err == nil && keys.HasKeys() {
-		req.Header.Set("X-Amz-Content-Sha256", payload)
+		req.Header.Set(PayloadHashHeader, payload)
 		if err := c.signerFor(keys.SecretAccessKey).SignHTTP(ctx, keys, req, payload, "s3", region, time.Now()); err != nil {
 			return nil, err
 		}

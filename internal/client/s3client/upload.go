@@ -2,6 +2,7 @@ package s3client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -31,6 +32,9 @@ type Upload struct {
 	// Digests holds the Content-MD5 and checksum headers of the object. With Parts, it can only hold a
 	// checksum of the type FULL_OBJECT.
 	Digests http.Header
+	// Hash, if not nil, returns the digests of the object or a part just before it is sent, in place
+	// of Digests. With PayloadHashHeader among them, the signature covers the data.
+	Hash func(offset, size int64) (http.Header, error)
 	// Data calls send with a range of the object. It is called again for each attempt.
 	Data func(ctx context.Context, offset, size int64, send func(io.Reader) error) error
 	// Unmetered, if not nil, is used instead of Data for bytes that are only hashed, and not sent.
@@ -41,6 +45,7 @@ type Upload struct {
 
 	Parts                           []Part // if empty, the object is sent with a single PutObject
 	ChecksumAlgorithm, ChecksumType string // for a multipart upload; may be empty
+	Parallel                        int    // the parts that are sent concurrently; partConcurrency if 0
 	// ID, if set, is the id of a multipart upload that the caller has created with Begin. After an
 	// error, the caller then decides whether to abort the upload.
 	ID string
@@ -101,6 +106,9 @@ func (b *Bucket) Attempt(ctx context.Context, u *Upload) (done Uploaded, err err
 // digestsOf returns the digests to send with a range of the object. If the server needs a
 // Content-MD5 that the caller has not supplied, digestsOf reads the range to compute it.
 func (u *Upload) digestsOf(ctx context.Context, p Part) (http.Header, error) {
+	if u.Hash != nil {
+		return u.Hash(p.Offset, p.Size)
+	}
 	if u.Omitted&digestless == 0 || hasMD5(p.Digests) {
 		return p.Digests, nil
 	}
@@ -212,6 +220,9 @@ func (b *Bucket) SendPart(ctx context.Context, u *Upload, id string, i int) (Upl
 	if err != nil {
 		return Uploaded{}, err
 	}
+	if u.Hash != nil {
+		u.Parts[i].Digests = digests // the completion repeats the checksums
+	}
 	q := Request{Method: http.MethodPut, Key: u.Key, Query: query, Header: mergeHeaders(u.Common, digests), Size: p.Size}
 	return b.sendData(ctx, u, q, p.Offset)
 }
@@ -244,7 +255,7 @@ func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err
 	}
 	sent := make([]Uploaded, len(u.Parts))
 	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(partConcurrency)
+	group.SetLimit(cmp.Or(u.Parallel, partConcurrency))
 	for i, p := range u.Parts {
 		sent[i].ETag = p.ETag
 		if p.ETag == "" {

@@ -21,7 +21,7 @@ func TestFloorRisesOnlyAfterAWindowWithoutLoad(t *testing.T) {
 			now = now.Add(probeEvery)
 			f.add(d, loaded, now)
 		}
-		return f.value()
+		return f.Value()
 	}
 	require.Equal(t, 9*time.Millisecond, add(9*time.Millisecond, true, 1))
 	require.False(t, f.settled())

@@ -40,7 +40,7 @@ func fromMicros(n uint32) time.Duration { return time.Duration(n) * time.Microse
 func (m *Monitor) ownView(now time.Time) *coordpb.NodeView {
 	v := &coordpb.NodeView{
 		Node: m.cfg.Node, Address: m.cfg.Address, Gateway: m.cfg.Gateway, Witness: m.cfg.Witness, Leads: m.last.Leads,
-		Transferring: m.transferring(now), SyncUs: micros(m.sync.value()), SyncSettled: m.sync.settled(),
+		Transferring: m.transferring(now), SyncUs: micros(m.sync.Value()), SyncSettled: m.sync.settled(),
 		UptimeS: uint32(now.Sub(cmp.Or(m.began, now)).Seconds()),
 	}
 	if h := m.handover; h.IsRecent(now) {
@@ -67,7 +67,7 @@ func compareRelevance(a, b *peer) int {
 }
 
 func (p *peer) link(now time.Time) *coordpb.Link {
-	l := &coordpb.Link{Node: cmp.Or(p.name, p.address), RoundTripUs: micros(p.roundTrip.value())}
+	l := &coordpb.Link{Node: cmp.Or(p.name, p.address), RoundTripUs: micros(p.roundTrip.Value())}
 	if p.failing {
 		cause := []rune(p.cause)
 		l.FailingMs, l.Cause = millis(now.Sub(p.failedSince)), string(cause[:min(len(cause), causeRunesMax)])

@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -83,12 +84,12 @@ func New(ctx context.Context, coord Coordinator, cfg Config) (*Client, error) {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
-	setDefault(&cfg.RetryFor, cfg.ElectionTimeout.Scale(retryForDefault))
-	setDefault(&cfg.RenewEvery, renewEveryDefault)
-	setDefault(&cfg.LayoutEvery, layoutEveryDefault)
+	cfg.RetryFor = cmp.Or(cfg.RetryFor, cfg.ElectionTimeout.Scale(retryForDefault))
+	cfg.RenewEvery = cmp.Or(cfg.RenewEvery, renewEveryDefault)
+	cfg.LayoutEvery = cmp.Or(cfg.LayoutEvery, layoutEveryDefault)
 	c := &Client{coord: coord, cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	setDefault(&c.cfg.OutageCertain, cfg.ElectionTimeout.Scale(outageCertainDefault))
+	c.cfg.OutageCertain = cmp.Or(c.cfg.OutageCertain, cfg.ElectionTimeout.Scale(outageCertainDefault))
 	c.outage.failoverWait = c.outageCertain
 	c.outage.election = cfg.ElectionTimeout
 	c.outage.log = c.cfg.Log
@@ -123,13 +124,6 @@ func (c *Client) tryStart(ctx context.Context) error {
 		return err
 	}
 	return c.RefreshLayout(ctx)
-}
-
-func setDefault[T comparable](v *T, d T) {
-	var zero T
-	if *v == zero {
-		*v = d
-	}
 }
 
 // Close stops the client and waits for its goroutines. Commands in flight are no longer retried, so

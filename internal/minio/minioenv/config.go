@@ -57,12 +57,12 @@ func readConfigFile(name string) (ConfigFile, error) {
 	if name == "" {
 		return f, nil
 	}
-	text, err := os.ReadFile(name)
+	text, err := textenc.ReadFile(name)
 	if err != nil {
 		return f, fmt.Errorf("MinIO's configuration file: %w", err)
 	}
-	f.mentionsRoot = rootKeys.Match(textenc.Text(text))
-	if yaml.Unmarshal(textenc.Text(text), &f) != nil { // The error could quote a secret.
+	f.mentionsRoot = rootKeys.Match(text)
+	if yaml.Unmarshal(text, &f) != nil { // The error could quote a secret.
 		return f, fmt.Errorf("%s is not a valid configuration file of MinIO; correct its YAML", name)
 	}
 	return f, nil
@@ -79,7 +79,7 @@ func readConfigDir(dir string) (Pair, error) {
 		name = filepath.Join(name, "config.json")
 	}
 	const remedy = "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"
-	text, err := os.ReadFile(name)
+	text, err := textenc.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return Pair{}, nil
 	}
@@ -89,7 +89,7 @@ func readConfigDir(dir string) (Pair, error) {
 	var file struct {
 		Credential struct{ AccessKey, SecretKey string }
 	}
-	if json.Unmarshal(textenc.Text(text), &file) != nil { // The error could quote a secret.
+	if json.Unmarshal(text, &file) != nil { // The error could quote a secret.
 		return Pair{}, fmt.Errorf("%s may have root's credentials, but is malformed; %s", name, remedy)
 	}
 	return newPair(file.Credential.AccessKey, file.Credential.SecretKey, name), nil

@@ -3,7 +3,6 @@ package minioenv
 import (
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 
@@ -25,12 +24,12 @@ var (
 // skipping it could leave root with the default password. Errors do not quote the line, which may
 // hold a secret.
 func readFile(name string) (Vars, error) {
-	b, err := os.ReadFile(name)
+	b, err := textenc.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", fileVariable, err)
 	}
 	v := make(Vars)
-	for i, line := range lineEnd.Split(string(textenc.Text(b)), -1) {
+	for i, line := range lineEnd.Split(string(b), -1) {
 		if err := v.readLine(strings.TrimSpace(line)); err != nil {
 			return nil, fmt.Errorf("%s: %s, line %d: %w", fileVariable, name, i+1, err)
 		}

@@ -236,8 +236,8 @@ func (v Vars) credential(secretName string, names []string) (Credential, error) 
 var errEmpty = errors.New("is empty")
 
 func readSecret(file string) (string, error) {
-	b, err := os.ReadFile(file)
-	value := strings.TrimSpace(string(textenc.Text(b)))
+	b, err := textenc.ReadFile(file)
+	value := strings.TrimSpace(string(b))
 	if err == nil && value == "" {
 		err = fmt.Errorf("the file %s %w", file, errEmpty)
 	}

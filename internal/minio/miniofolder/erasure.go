@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"uuid"
 
 	"github.com/klauspost/reedsolomon"
 	"github.com/minio/highwayhash"
@@ -119,7 +120,7 @@ func (r *erasureReader) openShare(o *record) (file, error) {
 			return f, err
 		}
 	}
-	dir := o.file.dir + "/" + uuidText(o.dataDir)
+	dir := o.file.dir + "/" + uuid.UUID(o.dataDir).String()
 	path := dir + "/part." + strconv.FormatInt(r.number, 10)
 	for _, p := range []string{dir, path} {
 		switch info, err := fs.Lstat(o.file.fsys, p); {

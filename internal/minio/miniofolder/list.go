@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sort"
 	"strings"
+	"uuid"
 )
 
 // pathBytesMax ends the descent into directories. It is four times the length of the longest key.
@@ -237,7 +238,7 @@ func (dir *directory) withoutFilesOf(k *Key) *directory {
 	}
 	data := map[string]bool{}
 	for _, v := range k.Versions {
-		data[uuidText(v.record.dataDir)] = true
+		data[uuid.UUID(v.record.dataDir).String()] = true
 	}
 	rest := &directory{node: dir.node, entries: dir.entries}
 	for _, s := range dir.steps {

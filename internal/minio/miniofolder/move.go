@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
@@ -183,7 +184,7 @@ func (k *Key) FreedBytes() int64 {
 
 func (r *record) linkedPartBytes() (n int64) {
 	for _, number := range r.numbers {
-		info, err := fs.Lstat(r.file.fsys, r.file.dir+"/"+uuidText(r.dataDir)+"/part."+strconv.FormatInt(number, 10))
+		info, err := fs.Lstat(r.file.fsys, r.file.dir+"/"+uuid.UUID(r.dataDir).String()+"/part."+strconv.FormatInt(number, 10))
 		if err == nil && vfs.HardLinked(info) {
 			n += info.Size()
 		}
@@ -235,7 +236,7 @@ func checkUnchanged(fsys fs.FS, name string, before fs.FileInfo) error {
 }
 
 func (r *record) removeParts() error {
-	dir := r.file.dir + "/" + uuidText(r.dataDir)
+	dir := r.file.dir + "/" + uuid.UUID(r.dataDir).String()
 	info, err := fs.Lstat(r.file.fsys, dir)
 	if isAbsent(err) {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"sync"
+	"uuid"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/tinylib/msgp/msgp"
@@ -190,13 +191,9 @@ func (m *metaFile) indexInline(f file) map[string]extent {
 	return index
 }
 
-func uuidText(id [16]byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
-}
-
 func versionText(id [16]byte) string {
 	if id == [16]byte{} {
 		return "null"
 	}
-	return uuidText(id)
+	return uuid.UUID(id).String()
 }

@@ -37,8 +37,8 @@ func readList(ctx context.Context, r *backuprepo.Repository, all bool) (*backupr
 
 // list also updates the status, unless a running backup is about to.
 func (s *Service) list(ctx context.Context, q *ops.RepoListRequest, _ ops.Progress) (*ops.RepoListAnswer, error) {
-	if s.settings.On() && !q.All && s.tryLock() {
-		defer s.unlock()
+	if s.settings.On() && !q.All && s.busy.TryLock() {
+		defer s.busy.Unlock()
 		return s.checkRepository(ctx)
 	}
 	r, err := s.open(ctx)

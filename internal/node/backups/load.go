@@ -141,10 +141,10 @@ func (s *Service) notesOn(m *backuprepo.Manifest, summary *meta.Summary, l *meta
 
 // WriteLoaded writes the metadata that the last Load has prepared to w, as a metadata backup.
 func (s *Service) WriteLoaded(ctx context.Context, q *ops.RepoLoadRequest, w io.Writer) error {
-	if err := s.lock(ctx); err != nil {
+	if err := s.busy.LockContext(ctx); err != nil {
 		return err
 	}
-	defer s.unlock()
+	defer s.busy.Unlock()
 	if s.loaded == nil || (q.Backup != "" && q.Backup != s.loaded.ID()) {
 		return errs.E("", errs.Conflict, "this leader has not loaded that backup: run minikv repo load again")
 	}
@@ -160,10 +160,10 @@ func (s *Service) WriteLoaded(ctx context.Context, q *ops.RepoLoadRequest, w io.
 // MoveLoaded is like WriteLoaded, for a restore to the same disk. It frees the space of the
 // metadata as it goes, so it can be called only once, after Load has succeeded.
 func (s *Service) MoveLoaded(ctx context.Context, w io.Writer) error {
-	if err := s.lock(ctx); err != nil {
+	if err := s.busy.LockContext(ctx); err != nil {
 		return err
 	}
-	defer s.unlock()
+	defer s.busy.Unlock()
 	made := s.loaded.Time
 	s.loaded = nil
 	return s.Coordinator.MoveScratch(ctx, w, made)

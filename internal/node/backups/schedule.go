@@ -80,10 +80,10 @@ func (s *Service) next(k *knowledge) (due time.Time, scheduled bool) {
 
 // refresh reads the list of backups, and finds out whether this store can write the next one.
 func (s *Service) refresh(ctx context.Context) {
-	if s.lock(ctx) != nil {
+	if s.busy.LockContext(ctx) != nil {
 		return
 	}
-	defer s.unlock()
+	defer s.busy.Unlock()
 	_, _ = s.checkRepository(ctx) // the status shows a failure
 }
 

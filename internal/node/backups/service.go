@@ -34,6 +34,7 @@ import (
 	"minikv/internal/ops"
 	"minikv/internal/storage/backuprepo"
 	"minikv/internal/storage/backuprepo/target"
+	"minikv/internal/throttle"
 	"minikv/proto/metapb"
 )
 
@@ -69,7 +70,7 @@ type Volumes interface {
 type Service struct {
 	Options
 	settings *config.Backup
-	busy     chan struct{}      // a lock for everything that writes to the repository or loads from it
+	busy     throttle.Mutex     // guards everything that writes to the repository or loads from it
 	loaded   *backuprepo.Backup // the backup whose metadata is in the coordinator's scratch directory
 
 	rescuer rescuer
@@ -81,7 +82,7 @@ type Service struct {
 
 // New returns the Service of a node. The caller must call Run.
 func New(o Options) *Service {
-	return &Service{Options: o, settings: &o.Config.Backup, busy: make(chan struct{}, 1)}
+	return &Service{Options: o, settings: &o.Config.Backup}
 }
 
 // Handlers returns the admin operations on the repository.
@@ -93,26 +94,6 @@ func (s *Service) Handlers() []ops.Handler {
 		ops.Handle(ops.RepoList, s.list),
 	}
 }
-
-func (s *Service) lock(ctx context.Context) error {
-	select {
-	case s.busy <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (s *Service) tryLock() bool {
-	select {
-	case s.busy <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-func (s *Service) unlock() { <-s.busy }
 
 // Open opens the repository of the settings, for a program that has no store.
 func Open(ctx context.Context, settings *config.Backup, access target.Access) (*backuprepo.Repository, error) {
@@ -324,10 +305,10 @@ func (s *Service) hold(ctx context.Context, q *ops.RepoHoldRequest, _ ops.Progre
 	if q.Backup == "" {
 		return nil, errs.E("", errs.Invalid, "name a backup from minikv repo list")
 	}
-	if err := s.lock(ctx); err != nil {
+	if err := s.busy.LockContext(ctx); err != nil {
 		return nil, err
 	}
-	defer s.unlock()
+	defer s.busy.Unlock()
 	r, err := s.open(ctx)
 	if err != nil {
 		return nil, err

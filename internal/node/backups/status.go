@@ -108,10 +108,10 @@ func (s *Service) perform(ctx context.Context, progress ops.Progress, f func(con
 			}
 		}
 	})
-	if err := s.lock(ctx); err != nil {
+	if err := s.busy.LockContext(ctx); err != nil {
 		return err
 	}
-	defer s.unlock()
+	defer s.busy.Unlock()
 	s.setRunning(a)
 	defer s.setRunning(nil)
 	return f(ctx, a)

@@ -2,11 +2,11 @@ package datadir
 
 import (
 	"crypto/rand"
-	"encoding/base64"
 	"encoding/json"
 	"os"
 	"path/filepath"
 
+	"minikv/gateway/auth/iam"
 	"minikv/internal/errs"
 	"minikv/internal/textenc"
 	"minikv/internal/vfs"
@@ -34,7 +34,7 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	} else if b, readErr := d.read(credentialsName); readErr != nil {
 		err = readErr
 	} else {
-		err = json.Unmarshal(textenc.Text(b), &c) // the disk set has already validated the file
+		c, err = parseCredentials(credentialsName, b)
 	}
 	if err == nil || !vfs.IsNotExist(err) {
 		return c, false, errs.Wrap("datadir.Credentials", err)
@@ -42,7 +42,7 @@ func (d *Dir) Credentials() (c Credentials, made bool, err error) {
 	if err := d.checkFileModes(); err != nil {
 		return Credentials{}, false, errs.Wrap("datadir.Credentials", err)
 	}
-	c = Credentials{AccessKey: "MK" + randomString(18, keyAlphabet), SecretKey: randomSecret()}
+	c = Credentials{AccessKey: "MK" + randomString(18, keyAlphabet), SecretKey: iam.NewSecretKey()}
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
 		return c, true, errs.Wrap("datadir.Credentials", err)
@@ -96,13 +96,24 @@ func readCredentials(fs vfs.FS, name string) (c Credentials, err error) {
 	if err != nil {
 		return c, err
 	}
-	if json.Unmarshal(textenc.Text(b), &c) != nil || c.AccessKey == "" || c.SecretKey == "" {
-		return Credentials{}, errs.E("", errs.Corrupt, "%s is damaged: remove it to generate new credentials, or set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name)
+	if c, err = parseCredentials(name, b); err != nil {
+		return c, err
 	}
 	if st, err := fs.Stat(name); err == nil && !isPrivate(st) {
 		return Credentials{}, errs.E("", errs.AccessDenied, "%s is readable by other users (mode %04o): "+
 			"run chmod 600 on it, and consider rotating the credentials. "+
 			"If its file system has fixed modes, set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name, st.Mode().Perm())
+	}
+	return c, nil
+}
+
+func parseCredentials(name string, b []byte) (c Credentials, err error) {
+	text, err := textenc.Decode(name, b)
+	if err != nil {
+		return c, errs.WrapKind("", errs.Corrupt, err)
+	}
+	if json.Unmarshal(text, &c) != nil || c.AccessKey == "" || c.SecretKey == "" {
+		return Credentials{}, errs.E("", errs.Corrupt, "%s is damaged: remove it to generate new credentials, or set MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD", name)
 	}
 	return c, nil
 }
@@ -116,16 +127,4 @@ func randomString(n int, alphabet string) string {
 		b[i] = alphabet[int(b[i])%len(alphabet)]
 	}
 	return string(b)
-}
-
-// randomSecret returns a secret key of 240 random bits. It has 40 characters, like an AWS secret
-// key, but avoids '/' and '+', which cause trouble in shells and URLs.
-func randomSecret() string {
-	for {
-		b := make([]byte, 30)
-		rand.Read(b)                                                   // crypto/rand.Read never fails
-		if s := base64.RawURLEncoding.EncodeToString(b); s[0] != '-' { // a leading hyphen would look like a command-line flag
-			return s
-		}
-	}
 }

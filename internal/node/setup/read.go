@@ -11,7 +11,6 @@ import (
 
 	"minikv/gateway/identity"
 	"minikv/internal/config"
-	"minikv/internal/textenc"
 	"minikv/internal/units"
 )
 
@@ -133,7 +132,7 @@ func (u *User) loadSecret(secretFile, env string) error {
 		if err != nil {
 			return fmt.Errorf("secret_key_file: %w", err)
 		}
-		u.SecretKey = strings.TrimRight(string(textenc.Text(b)), "\r\n")
+		u.SecretKey = strings.TrimRight(string(b), "\r\n")
 	case env != "":
 		if u.SecretKey = os.Getenv(env); u.SecretKey == "" {
 			return fmt.Errorf("secret_key_env: the variable %s is not set", env)

@@ -11,7 +11,6 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
-	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -56,14 +55,16 @@ func ReadPassphrase(file string) (string, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, passphraseBytesMax+1))
-	text := strings.TrimSpace(strings.ReplaceAll(string(textenc.Text(b)), "\r\n", "\n"))
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", errs.E("", errs.Invalid, "cannot read the passphrase: %v", err)
-	case text == "" || len(b) > passphraseBytesMax:
+	}
+	decoded, err := textenc.Decode(file, b)
+	text := strings.TrimSpace(strings.ReplaceAll(string(decoded), "\r\n", "\n"))
+	if len(b) > passphraseBytesMax || err == nil && text == "" {
 		return "", errs.E("", errs.Invalid, "%s must contain a passphrase of at most %d bytes", file, passphraseBytesMax)
-	case !utf8.ValidString(text):
-		return "", errs.E("", errs.Invalid, "the passphrase in %s is not text in UTF-8 or UTF-16", file)
+	}
+	if err != nil {
+		return "", errs.WrapKind("", errs.Invalid, err)
 	}
 	return norm.NFC.String(text), nil
 }

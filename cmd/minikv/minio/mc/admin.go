@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
@@ -275,8 +274,8 @@ func (s *session) quota() *cobra.Command {
 }
 
 func readJSONFile(name string) (json.RawMessage, error) {
-	b, err := os.ReadFile(name)
-	if b = textenc.Text(b); err == nil && !json.Valid(b) {
+	b, err := textenc.ReadFile(name)
+	if err == nil && !json.Valid(b) {
 		err = fmt.Errorf("%s is not JSON", name)
 	}
 	return b, err

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 
+	"minikv/internal/textenc"
+
 	"github.com/spf13/cobra"
 )
 
@@ -55,7 +57,7 @@ func (s *session) configFile() string {
 
 func (s *session) configuration() (*configuration, error) {
 	c := &configuration{Version: "10", Aliases: map[string]alias{}}
-	b, err := os.ReadFile(s.configFile())
+	b, err := textenc.ReadFile(s.configFile())
 	if errors.Is(err, os.ErrNotExist) {
 		return c, nil
 	}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/cobra"
 
 	"minikv/gateway/auth/publicaccess"
+	"minikv/internal/textenc"
 )
 
 const accessWords = "none, download, upload or public"
@@ -45,7 +45,7 @@ func (s *session) anonymous() *cobra.Command {
 		}),
 		command("set-json FILE ALIAS/BUCKET", "Set the policy of a bucket", 2, 2, func(ctx context.Context, args []string) error {
 			return s.forEachArg(ctx, args[1:], "set the policy of", func(ctx context.Context, p place) error {
-				b, err := os.ReadFile(args[0])
+				b, err := textenc.ReadFile(args[0])
 				if err != nil {
 					return err
 				}

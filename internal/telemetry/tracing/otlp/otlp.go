@@ -10,7 +10,6 @@ package otlp
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -64,7 +63,7 @@ func Start(p Process, log *zap.Logger) (*Exporter, error) {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
 
 	q := &queue{limit: int64(s.queue), log: log}
-	if q.client, err = otlptrace.New(context.Background(), &client{settings: s}); err != nil {
+	if q.client, err = otlptrace.New(context.Background(), newClient(s)); err != nil {
 		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_ENDPOINT: %w", err)
 	}
 	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(countingExporter{q})
@@ -153,15 +152,11 @@ func (c countingExporter) ExportSpans(ctx context.Context, spans []sdktrace.Read
 	n := int64(len(spans))
 	err := c.client.ExportSpans(ctx, spans)
 	c.waiting.Add(-n)
-	if err == nil {
-		c.exported.Add(n)
+	lost := lostSpans(err, n)
+	c.exported.Add(n - lost)
+	if lost == 0 {
 		return nil
 	}
-	lost := n
-	if part := (rejectedError{}); errors.As(err, &part) {
-		lost = min(part.spans, n)
-	}
-	c.exported.Add(n - lost)
 	failed := c.failed.Add(lost)
 	if now, _ := c.seldom.Tell(); now {
 		c.log.Warn("cannot export spans; requests are not affected", zap.Error(err), zap.Int64("spans_lost", failed+c.dropped.Load()))
