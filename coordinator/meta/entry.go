@@ -4,7 +4,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
-	"minikv/coordinator/meta/internal/codec"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -16,8 +15,8 @@ const CommandsMax = 1 << 16
 // DecodeEntry decodes the payload of a log entry. It returns errs.Corrupt if the payload is
 // malformed.
 func DecodeEntry(b []byte) (*metapb.Entry, error) {
-	e, err := new(codec.Decoder).Entry(b)
-	if err != nil {
+	e := new(metapb.Entry)
+	if err := proto.Unmarshal(b, e); err != nil {
 		return nil, errs.WrapKind("meta.DecodeEntry", errs.Corrupt, err)
 	}
 	return e, nil
@@ -74,7 +73,7 @@ func CheckFields(c *metapb.Command) (level uint32, err error) {
 
 // setRow writes a row directly to the batch, bypassing the transaction.
 func setRow(b *kv.Batch, key []byte, m proto.Message) error {
-	v, err := codec.Append(make([]byte, 0, 128), m)
+	v, err := marshal.MarshalAppend(make([]byte, 0, 128), m)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"minikv/coordinator/meta/internal/codec"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -61,16 +60,15 @@ func (v *view) currentRows(b *metapb.BucketRow, ops []*metapb.BatchOp) ([]*metap
 		}
 		keys[i] = objectKey(b.Id, o.GetKey())
 	}
-	var d codec.Decoder
 	rows := make([]*metapb.ObjectRow, len(ops))
 	size := 0
-	err := v.s.GetMany(keys, func(i int, value []byte) (err error) {
+	err := v.s.GetMany(keys, func(i int, value []byte) error {
 		size += len(value)
 		if size > batchResultBytesMax {
 			return errBatchResult()
 		}
-		rows[i], err = d.ObjectRow(value)
-		return errs.WrapKind("meta.decodeRow", errs.Corrupt, err)
+		rows[i] = new(metapb.ObjectRow)
+		return decodeRow(value, rows[i])
 	})
 	if size > batchResultBytesMax {
 		return nil, nil
@@ -91,10 +89,9 @@ func (v *view) attachValues(found []metapb.FoundObject) error {
 			found[i].Inline = missing
 		}
 	}
-	var d codec.Decoder
-	return v.s.GetMany(keys, func(i int, value []byte) (err error) {
-		found[i].Inline, err = d.InlineRow(value)
-		return errs.WrapKind("meta.decodeRow", errs.Corrupt, err)
+	return v.s.GetMany(keys, func(i int, value []byte) error {
+		found[i].Inline = new(metapb.InlineRow)
+		return decodeRow(value, found[i].Inline)
 	})
 }
 

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -114,9 +113,9 @@ func (t *txn) objectRow(at []byte) (*metapb.ObjectRow, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	row, err := t.decoder.ObjectRow(v)
-	if err != nil {
-		return nil, errs.WrapKind("meta.decodeRow", errs.Corrupt, err)
+	row := new(metapb.ObjectRow)
+	if err := decodeRow(v, row); err != nil {
+		return nil, err
 	}
 	return row, nil
 }

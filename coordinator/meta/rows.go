@@ -2,11 +2,11 @@ package meta
 
 import (
 	"cmp"
+
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
-	"minikv/coordinator/meta/internal/codec"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -27,15 +27,14 @@ func load(r getter, key []byte, m proto.Message) (found bool, err error) {
 	return true, decodeRow(v, m)
 }
 
-// loadObject is a faster load for an ObjectRow. It returns nil if the row does not exist.
+// loadObject returns the ObjectRow of a key, or nil if there is none.
 func loadObject(r getter, key []byte) (*metapb.ObjectRow, error) {
 	v, found, err := r.Get(nil, key)
 	if err != nil || !found {
 		return nil, err
 	}
-	var d codec.Decoder
-	row, err := d.ObjectRow(v)
-	return row, errs.WrapKind("meta.decodeRow", errs.Corrupt, err)
+	row := new(metapb.ObjectRow)
+	return row, decodeRow(v, row)
 }
 
 func decodeRow(v []byte, m proto.Message) error {

@@ -1,6 +1,6 @@
 // Command protogen generates Go code from proto/*.proto without protoc. protocompile parses the
-// files, and the protoc-gen-go that go.mod pins as a tool generates the messages. codec.go and
-// survey.go add two generators of minikv's own. Run it from the root of the module:
+// files, and the protoc-gen-go that go.mod pins as a tool generates the messages. survey.go adds
+// a generator of minikv's own. Run it from the root of the module:
 //
 //	go run ./internal/tools/protogen
 package main
@@ -121,16 +121,14 @@ func generate(ctx context.Context, req *pluginpb.CodeGeneratorRequest) (*pluginp
 	if resp.GetError() != "" {
 		return nil, errors.New(resp.GetError())
 	}
-	for _, generator := range []func(*pluginpb.CodeGeneratorRequest) (*pluginpb.CodeGeneratorResponse, error){survey, codec} {
-		more, err := generator(req)
-		if err != nil {
-			return nil, err
-		}
-		if more.GetError() != "" {
-			return nil, errors.New(more.GetError())
-		}
-		resp.File = append(resp.File, more.File...)
+	more, err := survey(req)
+	if err != nil {
+		return nil, err
 	}
+	if more.GetError() != "" {
+		return nil, errors.New(more.GetError())
+	}
+	resp.File = append(resp.File, more.File...)
 	return resp, nil
 }
 

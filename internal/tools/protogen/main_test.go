@@ -20,7 +20,7 @@ func TestGeneratedCodeIsCurrent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(files) + 2; len(resp.GetFile()) != want { // one file per source, plus the survey and the codec
+	if want := len(files) + 1; len(resp.GetFile()) != want { // one file per source, plus the survey
 		t.Fatalf("%d files of %d", len(resp.GetFile()), want)
 	}
 	for _, f := range resp.GetFile() {
