@@ -9,6 +9,6 @@ linters:
     presets: [std-error-handling]
 issues:
   # Only the lines that were added or changed after this commit are reported.
-  new-from-rev: 501113e13d5655ff4f2ebe482fe64c9a9b536c35
+  new-from-rev: 93b6db1c93ef62560139f960059ea1defde89f9c
   max-issues-per-linter: 0
   max-same-issues: 0
