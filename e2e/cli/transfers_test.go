@@ -200,6 +200,24 @@ func TestFileThatChangesAfterItsRequestIsSignedIsSentAgain(t *testing.T) {
 	require.True(t, s.run(0, "cat photos/log").Out == longer)
 }
 
+// A program that truncates a file and writes it again makes it look like one that only grows.
+func TestHalfRewrittenFileIsNotUploaded(t *testing.T) {
+	s := start(t)
+	const size = 15 << 20 // one request, whose body does not fit into the socket's buffers
+	name, whole := t.TempDir()+"/dump", strings.Repeat("b", size)
+	require.NoError(t, writesFile(name, strings.Repeat("a", size))())
+	var puts atomic.Int64
+	s.intercepting(func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+		if r.Method == http.MethodPut && puts.Add(1) == 1 {
+			assert.NoError(t, writesFile(name, whole[:size-1])())
+		} else if puts.Load() == 2 {
+			assert.NoError(t, overwriteInPlace(name, whole))
+		}
+		store.ServeHTTP(w, r)
+	}).run(0, "cp", name, "s3://photos")
+	require.Equal(t, size, len(s.run(0, "cat photos/dump").Out))
+}
+
 // overwriteInPlace does not truncate the file, so a concurrent reader never finds it shorter.
 func overwriteInPlace(name, text string) error {
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)

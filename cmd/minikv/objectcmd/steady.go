@@ -15,11 +15,13 @@ type steadyFile struct {
 	file      *os.File
 	opened    state
 	isSettled bool
+	// mustRest refuses growth too, because after a rewrite it means that the file is not complete.
+	mustRest bool
 }
 
 func newSteadyFile(f *os.File) (*steadyFile, error) {
 	opened, err := openFileState(f)
-	return &steadyFile{f, opened, opened.isSettled()}, err
+	return &steadyFile{file: f, opened: opened, isSettled: opened.isSettled()}, err
 }
 
 // FixedLength returns the contents of a regular file as a steadyFile reads them. A file of size 0
@@ -53,6 +55,9 @@ func (f *steadyFile) isUntouched() bool {
 func (f *steadyFile) verify(sections ...*section) error {
 	if f.isUntouched() {
 		return nil
+	}
+	if f.mustRest {
+		return errChanged
 	}
 	for _, s := range sections {
 		h := crc32c.New()

@@ -6,13 +6,18 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"time"
 
 	"minikv/internal/client/s3client"
 	"minikv/internal/throttle"
 )
 
-// uploadAttempts limits how often a sync uploads a file that keeps changing.
-const uploadAttempts = 3
+const (
+	// uploadAttempts limits how often a sync uploads a file that keeps changing.
+	uploadAttempts = 3
+	// rewritePause lets the program that rewrites a file finish. It grows with each attempt.
+	rewritePause = time.Second
+)
 
 // bufferedBytesMax is the largest file that is read into memory at once, which saves system calls.
 const bufferedBytesMax = 256 << 10
@@ -23,15 +28,18 @@ func (r *Run) upload(ctx context.Context, c *Copy, item *Result) error {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		err := r.uploadFile(ctx, c, item)
+		err := r.uploadFile(ctx, c, item, attempt > 1)
 		if !errors.Is(err, errChanged) || c.Mode == Move || attempt == uploadAttempts {
 			return err
 		}
 		throttle.NoteRetry(ctx, fmt.Errorf("%s: %w", item.Source, err))
+		if err := throttle.Sleep(ctx, time.Duration(attempt)*rewritePause); err != nil {
+			return err
+		}
 	}
 }
 
-func (r *Run) uploadFile(ctx context.Context, c *Copy, item *Result) error {
+func (r *Run) uploadFile(ctx context.Context, c *Copy, item *Result, wasRewritten bool) error {
 	_, err := regularFileState(item.content.Key)
 	isStream := c.Mode == Plain && errors.Is(err, errSpecialFile)
 	if err != nil && !isStream {
@@ -49,6 +57,10 @@ func (r *Run) uploadFile(ctx context.Context, c *Copy, item *Result) error {
 	file, err := newSteadyFile(f)
 	if err != nil {
 		return err
+	}
+	file.mustRest = wasRewritten
+	if file.mustRest && !file.isUntouched() {
+		return errChanged
 	}
 	item.seen, item.Size = file.opened, file.opened.size
 	r.restart(item)
