@@ -150,7 +150,7 @@ var textMatchers = []string{
 	"coordinator/consensus.unreachable", "internal/client/s3client.region",
 	"internal/telemetry/tracing/otlp.lostSpans",
 	// The text is only reworded or displayed.
-	"internal/telemetry/monitor.parseConsoleLine", "internal/node/setup.refuse",
+	"internal/telemetry/monitor.parseConsoleLine", "internal/node/setup.refuse", "internal/telemetry/tracing/otlp.withoutBody",
 }
 
 func checkErrorTexts(t *testing.T, files map[string]*ast.File) {

@@ -79,3 +79,9 @@ func lostSpans(err error, sent int64) int64 {
 	rejected, _ := strconv.ParseInt(match[1], 10, 64) // too large a number gives the maximum
 	return min(rejected, sent)
 }
+
+// withoutBody cuts the collector's response from an error, because it may repeat a secret header.
+func withoutBody(err error) string {
+	text, _, _ := strings.Cut(err.Error(), "body: ")
+	return strings.TrimRight(text, " (:")
+}

@@ -21,7 +21,7 @@ func TestResponsesOfTheCollector(t *testing.T) {
 	}{
 		"accepted":  {statuses: []int{200}},
 		"repeated":  {statuses: []int{503, 200}},
-		"refused":   {statuses: []int{401}, err: "401 Unauthorized", lost: 5},
+		"refused":   {statuses: []int{401}, body: "wrong TOKEN", err: "401 Unauthorized", lost: 5},
 		"moved":     {statuses: []int{302}, err: "302 Found", lost: 5},
 		"in part":   {statuses: []int{200}, body: rejectsTwo, err: "no", lost: 2},
 		"other use": {statuses: []int{202}, body: "{}"},
@@ -44,7 +44,8 @@ func TestResponsesOfTheCollector(t *testing.T) {
 			if c.err == "" {
 				require.NoError(t, err)
 			} else {
-				require.ErrorContains(t, err, c.err)
+				require.Contains(t, withoutBody(err), c.err)
+				require.NotContains(t, withoutBody(err), "TOKEN")
 			}
 			require.EqualValues(t, len(c.statuses), requests.Load())
 			require.NoError(t, client.Stop(t.Context()))
