@@ -1,6 +1,7 @@
 package textenc
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,10 +28,12 @@ func TestNothingIsReplaced(t *testing.T) {
 	for name, b := range map[string]string{
 		"Latin-1": "b\xe4r", "Latin-1 after a mark": "\ufeffb\xe4r", "UTF-16 without a mark": "a\x00b\x00",
 		"zero byte": "a\x00", "zero in UTF-16": "\xff\xfe\x00\x00", "half a character": "\xff\xfea\x00b",
-		"lone surrogate": "\xff\xfe\x00\xd8a\x00", "gzip": "\x1f\x8b",
+		"lone surrogate": "\xff\xfe\x00\xd8a\x00", "gzip": "\x1f\x8b", "two marks": "\xff\xfe\xff\xfea\x00",
 	} {
 		_, err := Decode("secret.txt", []byte(b))
 		require.EqualError(t, err, "secret.txt is not text; save it as UTF-8, without zero bytes", name)
+		_, err = NewLines("the input", strings.NewReader(b)).Next()
+		require.ErrorIs(t, err, errNotText, name)
 	}
 	got, err := Decode("f", []byte("\ufffd"))
 	require.NoError(t, err)

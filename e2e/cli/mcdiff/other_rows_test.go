@@ -176,6 +176,9 @@ const (
 )
 
 var adminRows = append([]row{
+	{line: `printf '\xef\xbb\xbfuser-secret\r\n' | mc admin user add s $N && mc alias set u $S $N user-secret`,
+		differs: "a byte order mark is no part of the secret", want: []string{"exit 0"}},
+	{line: `printf 'secret-\xe4123\n' | mc admin user add s $N`, refused: "standard input is not text"},
 	{line: user + `; printf '%s\n' $N-asked asked-secret | mc admin user add s; mc admin user disable s $N`},
 	{line: `mc admin user disable s $N >/dev/null; mc admin user enable s $N >/dev/null; mc admin user info --json s $N; mc admin user list --json s | grep $N`, setup: user, output: "accessKey userStatus"},
 	{line: `mc admin user remove s $N && mc admin user info s $N`, setup: member},

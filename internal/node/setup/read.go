@@ -133,6 +133,9 @@ func (u *User) loadSecret(secretFile, env string) error {
 			return fmt.Errorf("secret_key_file: %w", err)
 		}
 		u.SecretKey = strings.TrimRight(string(b), "\r\n")
+		if strings.ContainsAny(u.SecretKey, "\r\n") {
+			return fmt.Errorf("secret_key_file: %s has several lines; leave only the secret key in it", secretFile)
+		}
 	case env != "":
 		if u.SecretKey = os.Getenv(env); u.SecretKey == "" {
 			return fmt.Errorf("secret_key_env: the variable %s is not set", env)

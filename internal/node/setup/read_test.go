@@ -32,6 +32,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		{"users:\n  - name: bob\n", `setup:2: user "bob": it needs one of secret_key, secret_key_file and secret_key_env`},
 		{"users:\n  - name: bob\n    secret_key: short\n", `setup:2: user "bob": A secret key has 8 to 128 characters`},
 		{"users:\n  - name: bob\n    secret_key_env: EMPTY\n", `setup:2: user "bob": secret_key_env: the variable EMPTY is not set`},
+		{"users:\n  - name: bob\n    secret_key_file: read_test.go\n", `secret_key_file: read_test.go has several lines`},
 		{"users:\n  - name: bob\n    secret_key_file: /none\n", `setup:2: user "bob": secret_key_file: open /none: no such file`},
 		{"users:\n  - {name: bob, secret_key: long-enough}\n  - {name: Bob, secret_key: long-enough}\n", `setup:3: user "Bob" appears twice`},
 		{"policies:\n  - name: all\n    document: {Statement: {Effect: Maybe}}\n", `setup:2: policy "all": `},

@@ -1,12 +1,12 @@
 package mc
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -224,14 +224,14 @@ func (s *session) prompt(what string) (string, error) {
 	if !s.json {
 		fmt.Fprintf(s.err, "Enter %s: ", what)
 	}
-	if _, ok := s.in.(*bufio.Reader); !ok {
-		s.in = bufio.NewReader(s.in)
+	if s.answers == nil {
+		s.answers = textenc.NewLines("standard input", s.in)
 	}
-	line, err := s.in.(*bufio.Reader).ReadString('\n')
-	if line == "" && err != nil {
+	line, err := s.answers.Next()
+	if errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("the %s is missing", strings.ToLower(what))
 	}
-	return strings.TrimSpace(line), nil
+	return strings.TrimSpace(line), err
 }
 
 func (s *session) removeAlias(name string) *cobra.Command {

@@ -24,6 +24,7 @@ import (
 	"minikv/cmd/minikv/emptyflags"
 	"minikv/internal/buildinfo"
 	"minikv/internal/minio/minioenv"
+	"minikv/internal/textenc"
 	"minikv/internal/throttle"
 )
 
@@ -41,6 +42,7 @@ const harmlessIfEmpty emptyflags.Set = `
 // session holds the streams and the global flags of one invocation of mc.
 type session struct {
 	in       io.Reader
+	answers  *textenc.Lines // of in; nil before the first prompt
 	out, err io.Writer
 
 	json, quiet, insecure bool
