@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/storage/integrity"
+	"minikv/internal/testutil/testenv"
 	"minikv/internal/vfs"
 )
 
@@ -61,6 +62,27 @@ func TestADamagedNewestTableIsRebuiltAfterACleanStop(t *testing.T) {
 		awaitReady(t, n)
 		for _, key := range keys {
 			require.True(t, keyExists(t, n, key), strings.TrimLeft(key, "0"))
+		}
+	})
+}
+
+func TestPowerCutsDuringACleanStopLoseNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		fs := vfs.NewInject(mem, vfs.Hooks{})
+		var keys []string
+		must(t, runUntilLongLog(t, fs, &keys).Close())
+		n := runUntilLongLog(t, fs, &keys)
+		want := hash(t, n)
+		cuts := powerCutsDuring(mem, fs, func() { must(t, n.Close()) })
+		require.Equal(t, n.Applied(), n.newestSnapshot())
+		const stride = 11 // odd, because the cuts alternate between two kinds
+		require.Greater(t, len(cuts), 10*stride)
+		for i := int(testenv.Seed(t) % stride); i < len(cuts); i += stride {
+			n := openNode(t, testOptions(t, cuts[i], testDir))
+			awaitReady(t, n)
+			require.Equal(t, want, hash(t, n))
+			must(t, n.Close())
 		}
 	})
 }
