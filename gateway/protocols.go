@@ -45,7 +45,7 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 	return table
 }
 
-// Extensions returns the names of the operations that no exported package blobmerge, so that the
+// Extensions returns the names of the operations that no exported package lists, so that the
 // access control test can cover them. Each name begins with its API: minio-s3, minio-admin,
 // standby, console or iceberg.
 func Extensions() (names []string) {

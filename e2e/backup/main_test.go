@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package backupfile tests the backups of a whole store in a repository, and their restores, with
+// Package backup tests the backups of a whole store in a repository, and their restores, with
 // the real binary.
 //
 // The package has only tests. Begin reading at main_test.go, which has their helpers.

@@ -198,8 +198,8 @@ func malformed(format string, args ...any) *Error {
 	return newError(http.StatusBadRequest, "MalformedJSON", fmt.Sprintf(format, args...))
 }
 
-// checkText refuses JSON text with lone surrogates. encoding/json would replace
-// them with U+FFFD, which would turn different keys into the same key.
+// checkText refuses JSON text with lone surrogates. encoding/json would replace them with U+FFFD,
+// which would turn different keys into the same key.
 func checkText(text []byte) error {
 	for i := bytes.IndexByte(text, '\\'); i >= 0 && i+1 < len(text); {
 		next := i + 2

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"minikv/internal/textenc"
-
 	"github.com/spf13/cobra"
+
+	"minikv/internal/textenc"
 )
 
 // alias holds the URL and the credentials of a named store, in the format of the configuration file
