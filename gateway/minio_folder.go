@@ -31,22 +31,26 @@ func (g *Gateway) openMinIOFolder(ctx context.Context, ready func(context.Contex
 	if g.opt.MinIOFolder == nil {
 		return nil
 	}
+	if err := g.finishTakeover(ctx, ready); err != nil {
+		return errs.Wrap("taking over MinIO's folder", err)
+	}
+	g.startWorker(g.Origins.RunFolderCopy)
+	return nil
+}
+
+func (g *Gateway) finishTakeover(ctx context.Context, ready func(context.Context) error) error {
 	var r takeover.Record
 	err := g.retryUntilLeader(ctx, func() (err error) {
 		r, err = g.takeover().ReadRecord(ctx)
 		return err
 	})
-	if err == nil && !r.Finished {
+	if err != nil {
+		return err
+	}
+	if !r.Finished {
 		if err := g.serveS3WhileStarting(ctx, ready); err != nil {
 			return err
 		}
 	}
-	if err == nil {
-		err = g.takeover().Finish(ctx, r)
-	}
-	if err != nil {
-		return errs.Wrap("taking over MinIO's folder", err)
-	}
-	g.startWorker(g.Origins.RunFolderCopy)
-	return nil
+	return g.takeover().Finish(ctx, r)
 }

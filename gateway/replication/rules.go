@@ -169,7 +169,8 @@ func (s *Service) linkForAdd(ctx context.Context, c *config, q *ops.RemoteAddReq
 func (c *config) withRule(r *remote, q *ops.ReplicateAddRequest) (*bucketconfig.Replication, string, error) {
 	deletes := bucketconfig.SwitchOf(!q.NoDeletes)
 	rule := bucketconfig.ReplicationRule{
-		ID: q.ID, Status: bucketconfig.Enabled, Priority: 1, Prefix: q.Prefix, Destination: r.arn(), StorageClass: q.StorageClass, KMSKey: q.KMSKey,
+		ID: q.ID, Status: bucketconfig.Enabled, Priority: 1, Prefix: q.Prefix, Destination: r.arn(),
+		StorageClass: q.StorageClass, KMSKey: q.KMSKey,
 		DeleteMarkers: deletes, DeleteVersions: deletes, Existing: bucketconfig.SwitchOf(!q.NoExisting),
 		KMS: bucketconfig.Enabled, ReplicaModifications: bucketconfig.Enabled,
 	}

@@ -168,7 +168,8 @@ func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
 				"For a cluster node, set --node", v.dir, report.Blobs)
 		}
 		cc.Volumes = append(cc.Volumes, &metapb.VolumeRow{
-			Number: uint32(i + 1), Id: report.Incarnation, Node: clusterops.Alone, Zone: b.cfg.Zone, Address: aloneAddress, Capacity: report.DiskTotal,
+			Number: uint32(i + 1), Id: report.Incarnation, Node: clusterops.Alone, Zone: b.cfg.Zone,
+			Address: aloneAddress, Capacity: report.DiskTotal,
 			Format: report.Format,
 		})
 	}

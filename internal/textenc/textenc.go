@@ -22,7 +22,7 @@ var errNotText = errors.New("is not text; save it as UTF-8, without zero bytes")
 func Decode(name string, b []byte) ([]byte, error) {
 	text, _, err := transform.Bytes(decoder(), b)
 	wasUTF16 := !bytes.HasSuffix(b, text)
-	if err != nil || !isText(text) || wasUTF16 && hasReplacement(text) {
+	if err != nil || !isText(text) || (wasUTF16 && hasReplacement(text)) {
 		return nil, fmt.Errorf("%s %w", name, errNotText)
 	}
 	return text, nil

@@ -25,7 +25,8 @@ func (p *plan) setTLS(named, configDir string) (err error) {
 		p.caDir = p.certsDir
 	}
 	if p.certs != "" {
-		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, minioenv.CertFile), filepath.Join(p.certs, minioenv.KeyFile)
+		p.settings["MINIKV_TLS_CERT"] = filepath.Join(p.certs, minioenv.CertFile)
+		p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, minioenv.KeyFile)
 		p.addCertificatesOfSubdirectories()
 	} else if strings.HasPrefix(p.setup.Drives[0], "https://") {
 		p.note("the drives have https URLs, but there is no certificate; like MinIO, the server uses plain HTTP")

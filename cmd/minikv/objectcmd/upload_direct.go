@@ -95,7 +95,8 @@ func (d directUpload) hash(offset, size int64) (http.Header, error) {
 	if !signs && !d.checksum {
 		return h, nil
 	}
-	s, sum, into := d.sections[offset], sha256.New(), io.Discard
+	s := d.sections[offset]
+	sum, into := sha256.New(), io.Discard
 	if signs {
 		into = sum
 	}

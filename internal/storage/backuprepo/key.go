@@ -60,7 +60,7 @@ func ReadPassphrase(file string) (string, error) {
 	}
 	decoded, err := textenc.Decode(file, b)
 	text := strings.TrimSpace(strings.ReplaceAll(string(decoded), "\r\n", "\n"))
-	if len(b) > passphraseBytesMax || err == nil && text == "" {
+	if len(b) > passphraseBytesMax || (err == nil && text == "") {
 		return "", errs.E("", errs.Invalid, "%s must contain a passphrase of at most %d bytes", file, passphraseBytesMax)
 	}
 	if err != nil {

@@ -150,7 +150,8 @@ func (p place) prefixEntry(prefix *string) item {
 }
 
 func (p place) walkObjects(ctx context.Context, delimiter *string, do func(item) error) error {
-	pages := s3.NewListObjectsV2Paginator(encodedLister{p.store.s3}, &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, Delimiter: delimiter})
+	in := &s3.ListObjectsV2Input{Bucket: &p.bucket, Prefix: &p.key, Delimiter: delimiter}
+	pages := s3.NewListObjectsV2Paginator(encodedLister{p.store.s3}, in)
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {

@@ -159,7 +159,8 @@ func (c countingExporter) ExportSpans(ctx context.Context, spans []sdktrace.Read
 	}
 	failed := c.failed.Add(lost)
 	if now, _ := c.seldom.Tell(); now {
-		c.log.Warn("cannot export spans; requests are not affected", zap.String("error", withoutBody(err)), zap.Int64("spans_lost", failed+c.dropped.Load()))
+		c.log.Warn("cannot export spans; requests are not affected",
+			zap.String("error", withoutBody(err)), zap.Int64("spans_lost", failed+c.dropped.Load()))
 	}
 	return nil
 }
