@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -53,11 +54,13 @@ func requireCompositeChecksum(c client) {
 	}
 	c.decode(c.must("GET", "formats/parts?attributes", nil, "X-Amz-Object-Attributes: ObjectParts"), &attributes)
 	parts := partsWithGaps()
+	uploadedAs := slices.Sorted(maps.Keys(parts))
 	require.Len(c.t, attributes.Parts, len(parts))
 	var sums []byte
-	for _, p := range attributes.Parts {
-		require.Equal(c.t, len(parts[p.PartNumber]), p.Size)
-		require.Equal(c.t, checksum("CRC32C", parts[p.PartNumber]), p.ChecksumCRC32C)
+	for i, p := range attributes.Parts {
+		require.Equal(c.t, i+1, p.PartNumber, "an object's parts are numbered without gaps")
+		require.Equal(c.t, len(parts[uploadedAs[i]]), p.Size)
+		require.Equal(c.t, checksum("CRC32C", parts[uploadedAs[i]]), p.ChecksumCRC32C)
 		sums, _ = base64.StdEncoding.AppendDecode(sums, []byte(p.ChecksumCRC32C))
 	}
 	r := c.must("HEAD", "formats/parts", nil, "X-Amz-Checksum-Mode: ENABLED")
