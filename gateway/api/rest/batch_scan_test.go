@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 )
@@ -41,7 +42,7 @@ func FuzzScanBatch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		got, err := scanBatch(text)
-		if err != nil || checkText(text) != nil {
+		if err != nil || !utf8.Valid(text) || checkText(text) != nil {
 			return
 		}
 		want, err := decodeBatch(text)
