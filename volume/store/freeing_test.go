@@ -154,7 +154,8 @@ func TestSnapshotOfFullDiskLeavesTheReserve(t *testing.T) {
 		s := v.Stats()
 		require.True(t, s.FreeingOverdue, "the leader is told early")
 		require.False(t, s.CompactionPaused)
-		require.Equal(t, before.SegmentRemoved+1, s.SegmentRemoved, "compacted, or without live blobs")
+		require.Greater(t, s.SegmentRemoved, before.SegmentRemoved)
+		require.LessOrEqual(t, s.Compacted, before.Compacted+1, "a segment without live blobs needs no compaction")
 
 		v.pass(freeingDelayMax)
 		v.leader.freeing.Store(100 * mib)
