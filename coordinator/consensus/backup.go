@@ -103,7 +103,7 @@ func (s *state) checkpoint(dir string) error {
 	if s.db == nil {
 		return errs.E("consensus.checkpoint", errs.Unavailable, "closed")
 	}
-	return s.db.Checkpoint(dir)
+	return s.reportDamage(s.db.Checkpoint(dir))
 }
 
 // describe opens the database in dir, which must not be in use, and returns a summary of its

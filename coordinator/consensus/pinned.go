@@ -62,7 +62,7 @@ func (p *Pinned) create(ctx context.Context) (err error) {
 		return err
 	}
 	p.db, err = kv.OpenReadOnly(p.n.opts.FS, p.dir)
-	return err
+	return p.n.state.reportDamage(err)
 }
 
 // Read calls f with the checkpoint's database. f should be brief, because Release waits for it.
