@@ -65,9 +65,9 @@ func SystemPoolWith(path string) (*x509.CertPool, error) {
 	if entries, err := os.ReadDir(path); err == nil {
 		pool := WithSystem.newPool()
 		for _, e := range entries {
-			// Entries that are unreadable, are not text or contain no certificate are ignored.
-			text, _ := textenc.ReadFile(filepath.Join(path, e.Name()))
-			addTo(pool, string(text))
+			if err := addEntry(pool, filepath.Join(path, e.Name())); err != nil {
+				return nil, fmt.Errorf("cannot load the CA certificates: %w", err)
+			}
 		}
 		return pool, nil
 	}
@@ -76,6 +76,22 @@ func SystemPoolWith(path string) (*x509.CertPool, error) {
 		return nil, fmt.Errorf("cannot load the CA certificates: %w", err)
 	}
 	return pool, nil
+}
+
+// addEntry adds the certificates in an entry of a directory. Such directories also hold folders,
+// private keys and binary files, so only a PEM certificate that is not valid text is an error.
+func addEntry(pool *x509.CertPool, file string) error {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil //nolint:nilerr // a folder, or a key that only its owner may read
+	}
+	text, err := textenc.Decode(file, content)
+	hasPEM := strings.Contains(strings.ReplaceAll(string(content), "\x00", ""), "-----BEGIN CERTIFICATE-----")
+	if err != nil && hasPEM {
+		return err
+	}
+	addTo(pool, string(text))
+	return nil
 }
 
 func addTo(pool *x509.CertPool, text string) bool {

@@ -57,6 +57,31 @@ func TestBundleOfTwoEncodingsIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, file+" is not text")
 }
 
+func TestDirectoryNamesACertificateThatIsNotText(t *testing.T) {
+	ca := caText(t)
+	der, _ := pem.Decode([]byte(ca))
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "folder"), 0o700))
+	for name, content := range map[string]string{"ca.pem": ca, "ca.der": string(der.Bytes), ".DS_Store": "\x00\x00\x00\x01Bud1"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	want := WithSystem.newPool()
+	want.AppendCertsFromPEM([]byte(ca))
+	pool, err := SystemPoolWith(dir)
+	require.NoError(t, err)
+	require.True(t, pool.Equal(want))
+
+	file := filepath.Join(dir, "other.crt")
+	for name, content := range map[string]string{
+		"Latin-1 comment":       "# Z\xfcrich\n" + ca,
+		"UTF-16 without a mark": strings.Join(strings.Split(ca, ""), "\x00") + "\x00",
+	} {
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
+		_, err := SystemPoolWith(dir)
+		require.ErrorContains(t, err, file+" is not text; save it as UTF-8", name)
+	}
+}
+
 func TestTextWithoutCertificateIsRefused(t *testing.T) {
 	whole := caText(t)
 	der, _ := pem.Decode([]byte(whole))

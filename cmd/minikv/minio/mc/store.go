@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -42,9 +43,11 @@ func (s *session) open(name string, a alias) *store {
 // rootCAs returns the system's certificate authorities plus those in certs/CAs in the configuration
 // directory.
 func (s *session) rootCAs() *x509.CertPool {
-	// Without the directory, the pool is nil, which selects the system's.
-	pool, _ := certs.SystemPoolWith(filepath.Join(filepath.Dir(s.configFile()), "certs", "CAs") + "/")
-	return pool
+	pool, err := certs.SystemPoolWith(filepath.Join(filepath.Dir(s.configFile()), "certs", "CAs") + "/")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.warn("%v", err)
+	}
+	return pool // nil after an error, which selects the system's
 }
 
 // noRetries disables the SDK's retries, for a request that the user's script repeats in its own
