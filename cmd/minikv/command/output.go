@@ -6,9 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/errs"
@@ -30,14 +28,8 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// printable returns key, quoted if it begins with a quote or has unprintable characters, which
-// would confuse a terminal or a script that splits at newlines and tabs.
-func printable(key string) string {
-	if strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) }) || strings.HasPrefix(key, `"`) {
-		return strconv.Quote(key)
-	}
-	return key
-}
+// printable makes a key or a message safe to print.
+func printable(text string) string { return progress.Printable(text) }
 
 // printTree prints nested maps as lines of the form "a.b.c: value", sorted by name.
 func printTree(w io.Writer, path string, v any) error {

@@ -29,7 +29,7 @@ const barWidth = 20
 //	a/b  [========>           ]  42%  1.2 GiB of 2.9 GiB, 120.0 MiB/s, 14s left; 2 bad
 func (s State) text(perSecond float64, elapsed time.Duration, width int) string {
 	var b strings.Builder
-	b.WriteString(printable(s.What))
+	b.WriteString(Printable(s.What))
 	if s.Total > 0 && !s.Least {
 		share := min(float64(s.Done)/float64(s.Total), 1)
 		full := int(share * barWidth)
@@ -88,10 +88,10 @@ func (s State) amount(n float64) string {
 	return strconv.FormatFloat(math.Round(n), 'f', 0, 64)
 }
 
-// printable quotes s if it has unprintable characters, so that an object key cannot move the
-// cursor.
-func printable(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+// Printable returns s, quoted if it begins with a quote or has unprintable characters, which would
+// confuse a terminal or a script that splits at newlines and tabs.
+func Printable(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) || strings.HasPrefix(s, `"`) {
 		return strconv.Quote(s)
 	}
 	return s

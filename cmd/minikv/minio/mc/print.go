@@ -30,7 +30,7 @@ func (s *session) printResult(f fields, format string, args ...any) {
 }
 
 // escapeControls keeps the control characters of a key, except newlines and tabs, from the
-// terminal.
+// terminal. Unlike progress.Printable it adds no quotes, because scripts parse the output of mc.
 func escapeControls(text string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -63,7 +63,7 @@ func (s *session) printError(err error) {
 		text += "."
 	}
 	if !s.json {
-		fmt.Fprintln(s.err, "mc: <ERROR>", text)
+		fmt.Fprintln(s.err, "mc: <ERROR>", escapeControls(text))
 		return
 	}
 	s.printJSON(fields{"status": "error", "error": fields{"message": text, "cause": fields{"message": errorText(cause)}, "type": "error"}})
