@@ -1,5 +1,5 @@
 # A mirrored cluster: two servers that each have all data, and a witness. See
-# docs/guides/mirrored-cluster.md. On one machine, it serves to rehearse a failure.
+# docs/guides/cluster.md. On one machine, it serves to rehearse a failure.
 #
 #   make image && docker load -i bin/minikv-image-amd64.tar
 #   export MINIKV_ROOT_PASSWORD=... MINIKV_CLUSTER_SECRET=$(openssl rand -hex 20)    # save both

@@ -1,4 +1,4 @@
-# The chart in deploy/helm/minikv, rendered with its defaults. See docs/guides/kubernetes.md.
+# The chart in deploy/helm/minikv, rendered with its defaults. See docs/guides/containers.md.
 # Written by: cd e2e/deploy/chart && go test -run TestManifest -update
 ---
 apiVersion: policy/v1

@@ -1,4 +1,4 @@
-// What the scenarios share: settings, requests to S3, and the objects of a run. docs/guides/load-testing.md lists the settings.
+// What the scenarios share: settings, requests to S3, and the objects of a run. docs/guides/planning.md lists the settings.
 import { check, fail } from 'k6'
 import crypto from 'k6/crypto'
 import http from 'k6/http'

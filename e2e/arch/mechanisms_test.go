@@ -88,7 +88,7 @@ func usedOrCreated(node ast.Node) string {
 }
 
 // connectionRows maps each file that sets up HTTP connections to the beginning of its row in
-// docs/reference/connections.md.
+// docs/guides/tls-and-proxies.md.
 var connectionRows = map[string]string{
 	"cmd/minikv/client/client.go":                  "Commands that use the REST API",
 	"cmd/minikv/command/healthcheck.go":            "Health checks",
@@ -116,7 +116,7 @@ var connectionRows = map[string]string{
 // checkProxies compares the documented use of proxies with the options in the source. The tests of
 // package httpclient show what those options do.
 func checkProxies(t *testing.T, files map[string]*ast.File) {
-	page, err := os.ReadFile("../../docs/reference/connections.md")
+	page, err := os.ReadFile("../../docs/guides/tls-and-proxies.md")
 	require.NoError(t, err)
 	connects := regexp.MustCompile(`httpclient\.New|s3client\.New(Direct)?HTTP\(`)
 	proxies := regexp.MustCompile(`\bProxy(:| =) +true|s3client\.NewHTTP\(`)
@@ -130,7 +130,7 @@ func checkProxies(t *testing.T, files map[string]*ast.File) {
 		found = append(found, name)
 		if row := connectionRows[name]; row != "" {
 			cell := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(row) + `[^|]*\| (yes|no) `).FindSubmatch(page)
-			require.NotNil(t, cell, "connections.md has no row %q", row)
+			require.NotNil(t, cell, "the table of outbound connections has no row %q", row)
 			require.Equal(t, string(cell[1]) == "yes", proxies.Match(source), "whether %s obeys HTTPS_PROXY", name)
 		}
 	}

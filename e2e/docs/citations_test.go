@@ -61,7 +61,7 @@ func TestCitedTestsExist(t *testing.T) {
 func TestPromisesAreTested(t *testing.T) {
 	text, err := os.ReadFile("../../ARCHITECTURE.md")
 	require.NoError(t, err)
-	promises := regexp.MustCompile(`(?m)^- \*\*(I\d+)\*\*`).FindAllStringSubmatch(string(text), -1)
+	promises := regexp.MustCompile(`(?m)^- (I\d+): `).FindAllStringSubmatch(string(text), -1)
 	require.NotEmpty(t, promises)
 	named := map[string]bool{}
 	number := regexp.MustCompile(`\bI\d+\b`)
@@ -135,7 +135,7 @@ func TestCitedPromisesExist(t *testing.T) {
 	number := regexp.MustCompile(`[ (](I[1-9]\d?)[ ,.:;)]`)
 	check := func(path string, text []byte) {
 		for _, m := range number.FindAllStringSubmatch(string(text), -1) {
-			if !strings.Contains(string(promises), "- **"+m[1]+"**") {
+			if !strings.Contains(string(promises), "\n- "+m[1]+": ") {
 				t.Errorf("%s cites %s, which does not exist", path, m[1])
 			}
 		}

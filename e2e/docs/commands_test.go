@@ -26,30 +26,29 @@ import (
 // notRun maps the prefix of each documented command that TestDocumentedCommands skips to the
 // reason. Every other command in an sh block is run and must succeed.
 var notRun = map[string]string{
-	"make ":                                 "takes minutes, but for `make run`, and `make e2e` is what runs this",
-	".ci/":                                  "takes minutes",
-	"go run ./e2e/":                         "measures, which takes a while",
-	"go test ":                              "takes minutes",
-	"minikv bench":                          "takes a minute; TestBench does",
-	"minikv run ":                           "needs test runners and their files; TestTestingGuide does",
-	"k6 ":                                   "needs k6; e2e/tools/k6 runs the scenarios without",
-	"kubectl ":                              "needs a cluster of Kubernetes",
-	"sudo":                                  "changes the machine; .ci/packages does",
-	"docker ":                               "needs a Docker engine: .ci/docker runs the images in one",
-	"helm ":                                 "needs a cluster of Kubernetes; e2e/deploy/chart tests the chart",
-	"minio ":                                "needs a MinIO server",
-	"minikv import --fo":                    "needs a MinIO server; TestImportFollows does",
-	"minikv import --us":                    "needs a MinIO server; the tests in e2e/migration do",
-	"minikv origin ":                        "needs a MinIO server; TestReadThrough does",
-	"minikv import --re":                    "likewise",
-	"MINIKV_REACH_ALLOW":                    "likewise",
-	"aws --endpoint-url https://localhost ": "needs nginx; TestNginx runs it",
-	"curl --cacert tls/ca.crt ":             "needs nginx; TestNginx runs it",
-	"minikv serve --data /mnt/":             "needs several disks; TestEachLoopDiskFails does",
-	"minikv disk ":                          "needs several disks; the tests in e2e/storage do",
-	"minikv restore /backup/minikv --data /mnt/": "likewise",
-	"minikv restore --from-coordinator DIR ":     "needs damaged metadata; the tests in e2e/storage/damage do",
-	"minikv node remove":                         "waits until the node is empty; TestClusterGrowsAndShrinks does",
+	"make ":                                  "takes minutes, but for `make run`, and `make e2e` is what runs this",
+	".ci/":                                   "takes minutes",
+	"go run ./e2e/":                          "measures, which takes a while",
+	"go test ":                               "takes minutes",
+	"minikv bench":                           "takes a minute; TestBench does",
+	"minikv run ":                            "needs test runners and their files; TestTestingGuide does",
+	"k6 ":                                    "needs k6; e2e/tools/k6 runs the scenarios without",
+	"kubectl ":                               "needs a cluster of Kubernetes",
+	"sudo":                                   "changes the machine; .ci/packages does",
+	"docker ":                                "needs a Docker engine: .ci/docker runs the images in one",
+	"helm ":                                  "needs a cluster of Kubernetes; e2e/deploy/chart tests the chart",
+	"minio ":                                 "needs a MinIO server",
+	"minikv import --fo":                     "needs a MinIO server; TestImportFollows does",
+	"minikv import --us":                     "needs a MinIO server; the tests in e2e/migration do",
+	"minikv origin ":                         "needs a MinIO server; TestReadThrough does",
+	"minikv import --re":                     "likewise",
+	"MINIKV_REACH_ALLOW":                     "starts the server for the command above",
+	"aws --endpoint-url https://localhost ":  "needs nginx; TestNginx runs it",
+	"curl --cacert tls/ca.crt ":              "needs nginx; TestNginx runs it",
+	"minikv serve --data /mnt/":              "needs several disks; TestEachLoopDiskFails does",
+	"minikv disk ":                           "needs several disks; the tests in e2e/storage do",
+	"minikv restore --from-coordinator DIR ": "needs damaged metadata; the tests in e2e/storage/damage do",
+	"minikv node remove":                     "waits until the node is empty; TestClusterGrowsAndShrinks does",
 }
 
 // slowGuides have the commands that take longest. The long test TestSlowGuides runs them.
@@ -66,7 +65,9 @@ var slowGuides = []string{
 // TestDocumentedCommands runs the commands in the sh blocks of the README and of the hand-written
 // pages, against servers that it starts for each page.
 func TestDocumentedCommands(t *testing.T) {
-	isLong := func(page string) bool { return page == icebergGuide || slices.Contains(slowGuides, page) }
+	isLong := func(page string) bool {
+		return page == icebergGuide || page == recipes || slices.Contains(slowGuides, page)
+	}
 	runPages(t, slices.DeleteFunc(docPages(t), isLong))
 }
 
@@ -75,38 +76,56 @@ func runPages(t *testing.T, pages []string) {
 	binary, err := filepath.Abs(harness.Binary(t))
 	require.NoError(t, err)
 	for _, page := range pages {
-		if commands := commandsOf(t, page); commands != "" {
+		for _, script := range scriptsOf(t, page) {
 			t.Run(filepath.Base(page), func(t *testing.T) {
-				readme := page == "../../README.md"
 				t.Parallel()
-				runCommands(t, binary, commands, readme)
+				runCommands(t, binary, script, page == "../../README.md")
 			})
 		}
 	}
 }
 
-// icebergGuide needs PyIceberg, so the long test TestIcebergGuide runs it.
-const icebergGuide = "../../docs/guides/iceberg.md"
+// These pages need programs that only the long tests TestIcebergGuide and TestRecipes have.
+const (
+	icebergGuide = "../../docs/guides/iceberg.md"
+	recipes      = "../../docs/guides/applications.md"
+)
+
+const (
+	// setupLink is how a page says that its examples need the commands of the manual's index.
+	setupLink = "README.md#run-the-examples"
+	// newStore divides a page into parts whose commands are independent.
+	newStore = "\n<!-- new store -->\n"
+)
 
 var shBlock = regexp.MustCompile("(?ms)^ *```sh\n(.*?)^ *```$")
 
-// commandsOf returns the content of the sh blocks of a page, or "" if the page is generated.
-func commandsOf(t *testing.T, page string) string {
+// scriptsOf returns the commands of each part of a page, and none if the page is generated.
+func scriptsOf(t *testing.T, page string) (scripts []string) {
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
 	if isGenerated(text) {
-		return ""
+		return nil
 	}
-	var commands strings.Builder
-	for _, block := range shBlock.FindAllSubmatch(text, -1) {
-		commands.Write(block[1])
+	setup := ""
+	if strings.Contains(string(text), setupLink) && strings.HasPrefix(page, "../../docs/") {
+		setup = scriptsOf(t, "../../docs/README.md")[0]
 	}
-	return commands.String()
+	for part := range strings.SplitSeq(string(text), newStore) {
+		var commands strings.Builder
+		for _, block := range shBlock.FindAllStringSubmatch(part, -1) {
+			commands.WriteString(block[1])
+		}
+		if commands.Len() > 0 {
+			scripts = append(scripts, setup+commands.String())
+		}
+	}
+	return scripts
 }
 
 // externalProgram matches a call of a program that may be missing on a machine with only Go and
 // make.
-var externalProgram = regexp.MustCompile(`(?:^|[|;&(]) *(?:\w+=\S* +)*(aws|curl|jq|mc|nginx|openssl|promtool|python3|rclone|restic|s3cmd) `)
+var externalProgram = regexp.MustCompile(`(?:^|[|;&(]) *(?:\w+=\S* +)*(aws|curl|jq|litestream|mc|nginx|openssl|promtool|python3|rclone|restic|s3cmd|sccache) `)
 
 // programsOf lists the external programs that the commands of a page call.
 func programsOf(commands string) []string {
@@ -181,7 +200,7 @@ func runCommands(t *testing.T, binary, commands string, inRepository bool) {
 		"GIT_CONFIG_GLOBAL="+os.Getenv("HOME")+"/.gitconfig", // so that make builds the same version despite the new HOME
 		"HOME="+scratch, "SCRATCH="+scratch, "PATH="+scratch+"/bin:"+os.Getenv("PATH"), "DATA="+scratch+"/data",
 		"MINIKV_BIN="+binary, "MINIKV_DATA="+scratch+"/data", "MINIKV_S3="+s3[0], "MINIKV_REST="+rest[0], "MINIKV_ENDPOINT=http://"+rest[0], "MINIKV_S3_ENDPOINT=http://"+s3[0],
-		"AWS_EC2_METADATA_DISABLED=true",
+		"AWS_EC2_METADATA_DISABLED=true", fmt.Sprint("SCCACHE_SERVER_PORT=", port+5),
 		// A dead proxy keeps a command that lacks an endpoint from reaching a real service.
 		"HTTPS_PROXY=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9",
 		"NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1",

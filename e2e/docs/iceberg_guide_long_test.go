@@ -20,7 +20,7 @@ func TestIcebergGuide(t *testing.T) {
 	binary, err := filepath.Abs(harness.Binary(t))
 	require.NoError(t, err)
 	const query = "python3 query.py"
-	commands := commandsOf(t, icebergGuide)
+	commands := scriptsOf(t, icebergGuide)[0]
 	require.Equal(t, 3, strings.Count(commands, query))
 	commands = strings.ReplaceAll(commands, query, query+` | grep -Fx "[{'item': 'kettle', 'price': 35}]"`)
 	runCommands(t, binary, strings.ReplaceAll(commands, "python3 ", "pyiceberg-python "), false)

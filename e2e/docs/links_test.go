@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -38,13 +39,13 @@ func TestLinksInDocs(t *testing.T) {
 // quoted heading precedes the words "in docs/PAGE.md", the page must also have that heading.
 func TestDocsCitedInCodeExist(t *testing.T) {
 	named := regexp.MustCompile(`(?:"([^"\n]+)\\?" in )?\bdocs/([\w/]+\.(?:md|pml))`)
-	skipped := map[string]bool{".git": true, "data": true, "bin": true, "docs": true, "release": true}
+	skipped := map[string]bool{".git": true, "data": true, "bin": true, "docs": true, "release": true, "node_modules": true}
+	extensions := []string{".go", ".sh", ".proto", ".yaml", ".txt", ".ts", ".tsx", ".js", ".tf"}
 	require.NoError(t, filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && skipped[d.Name()] {
 			return filepath.SkipDir
 		}
-		source := strings.HasSuffix(path, ".go") || strings.HasSuffix(path, ".sh") || strings.HasSuffix(path, ".proto") ||
-			d.Name() == "Makefile" || filepath.Dir(path) == "../../.ci"
+		source := slices.Contains(extensions, filepath.Ext(path)) || d.Name() == "Makefile" || filepath.Dir(path) == "../../.ci"
 		if err != nil || !source || !d.Type().IsRegular() || d.Name() == "links_test.go" {
 			return err
 		}

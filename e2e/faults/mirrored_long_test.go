@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestMirroredCluster follows docs/guides/mirrored-cluster.md under the history checker. The
+// TestMirroredCluster follows docs/guides/cluster.md under the history checker. The
 // witness and each side are killed and cut off in turn, and at last one side is lost for good.
 // Without -fault.all, it tests one layout at one distance.
 func TestMirroredCluster(t *testing.T) {

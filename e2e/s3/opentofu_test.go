@@ -26,7 +26,7 @@ import (
 )
 
 // TestOpenTofu applies a bucket module with the real AWS provider, configured as
-// docs/guides/terraform.md describes. It checks that the next plan is empty, and that destroy
+// docs/guides/applications.md describes. It checks that the next plan is empty, and that destroy
 // removes the buckets and the user.
 func TestOpenTofu(t *testing.T) {
 	binary, err := filepath.EvalSymlinks(testenv.Need(t, "tofu"))
@@ -51,7 +51,7 @@ func TestOpenTofu(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, n.Ask(t, "kms", "add", "data-key").Code)
 
-	page, err := os.ReadFile("../../docs/guides/terraform.md")
+	page, err := os.ReadFile("../../docs/guides/applications.md")
 	require.NoError(t, err)
 	blocks := regexp.MustCompile("(?ms)^```hcl\n(.*?)^```$").FindAllStringSubmatch(string(page), -1)
 	require.Len(t, blocks, 2, "the provider and the backend")

@@ -128,7 +128,7 @@ func (b *bucket) auditFeed() {
 	b.feed.changes = nil
 }
 
-// auditLatest checks the rule in docs/guides/change-feed.md that a key's last change with the flag
+// auditLatest checks the rule in docs/guides/key-value.md that a key's last change with the flag
 // "latest" describes its current object. The rule also covers restores and revealed versions.
 func (b *bucket) auditLatest() {
 	last := map[string]changestream.Change{}

@@ -81,7 +81,7 @@ var (
 		"A node cannot reach another one that is running.", "Check the network and the firewalls between the nodes that the message names.")
 	ProblemGatewayCutOff = newProblem("gateway-cut-off", Unavailable,
 		"A gateway cannot reach the leader, so its requests fail.",
-		"Repair the link. If more gateways reach another voter, [leadership moves](behavior/cluster.md#choice-of-the-leader) there by itself.")
+		"Repair the link. If more gateways reach another voter, [leadership moves](../guides/cluster.md#choice-of-the-leader) there by itself.")
 	ProblemLeaderFull = newProblem("leader-full", Unavailable,
 		"The leader's disk is full, so writes are refused.",
 		"Free space, or lower `volume.reserve`. In a cluster in which another voter has space, the remedy is `minikv raft transfer`.")
@@ -148,7 +148,7 @@ var (
 		"Two processes run on copies of one data directory.", "Stop the second one permanently.")
 	ProblemPolicyTooWide = newProblem("policy-too-wide", Degraded,
 		"A user, group or role has both a policy from MinIO and the built-in policy that it replaces.",
-		"[Detach the one that was not meant](mc.md#built-in-policies). The message has the command.")
+		"[Detach the one that was not meant](minio.md#built-in-policies). The message has the command.")
 	ProblemRestrictionIgnored = newProblem("restriction-ignored", Degraded,
 		"A stored policy of root's account has a restriction without an effect, such as a Deny of a misspelled action, or an audit target of MinIO gets no records.",
 		"Correct or remove the statement or the setting that the message names.")
@@ -206,7 +206,7 @@ var (
 		"Some shards have no write quorum. New data goes to the others.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemNoWritableShard = newProblem("no-writable-shard", Unavailable,
 		"No shard has a write quorum.", "Start or [replace](../guides/recovery.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full. "+
-			"A [mirrored cluster](../guides/mirrored-cluster.md#lose-a-side) can resume writes with a lower replication factor.")
+			"A [mirrored cluster](../guides/cluster.md#lose-a-side) can resume writes with a lower replication factor.")
 	ProblemZoneFull = newProblem("zone-full", Unavailable,
 		"Full volumes leave no shard that spans two zones, or otherwise two nodes, so large writes get 507.",
 		"Delete objects, or add or free space in that [zone](../guides/cluster.md#zones-and-weights). To do without the zone, drain its volumes.")

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -23,27 +22,16 @@ var exitCodes = []string{
 	command.ExitDenied: "Access denied: the credentials are missing, wrong or insufficient.",
 	command.ExitFull:   "The disk is full or a quota is exceeded.",
 	command.ExitDegraded: "The command ran, but found a problem or left work undone: the store is degraded, replicas are " +
-		"damaged, or a copy is incomplete. The description of each command says when.",
+		"damaged, or a copy is incomplete. The help of each command says when.",
 }
 
 func cliPage(p *page) {
 	root := command.Tree()
-	groups := command.CommandGroups(root)
-	p.heading(1, "Command line")
-	p.text("`minikv COMMAND --help` prints the same descriptions as this page. With `--json`, a command " +
-		"prints one JSON value on one line; `range`, `batch`, `verify` and `repair` print one line per " +
-		"item. In JSON, sizes are bytes, and times are RFC 3339, or Unix milliseconds in fields that " +
-		"end in `_ms`. Later versions may add fields.")
-	p.table("Group", "Command", "Description")
-	for _, g := range groups {
-		for i, c := range g.Commands {
-			title := ""
-			if i == 0 {
-				title = g.Title
-			}
-			p.row(title, link(code(c.Name()), c.CommandPath()), markdown(c.Short))
-		}
-	}
+	p.heading(1, "Commands")
+	p.text("`minikv COMMAND --help` and the man pages describe each command, with its flags, exit codes and examples. " +
+		"With `--json`, a command prints one JSON value on one line; `range`, `batch`, `verify` and `repair` print one " +
+		"line per item. In JSON, sizes are bytes, and times are RFC 3339, or Unix milliseconds in fields that " +
+		"end in `_ms`. Users, keys and policies have the fields of AWS.")
 
 	p.heading(2, "Exit codes")
 	p.table("Code", "Meaning")
@@ -68,83 +56,23 @@ func cliPage(p *page) {
 		"`MINIO_ROOT_PASSWORD`.")
 	flagTable(p, shared)
 
-	for _, g := range groups {
+	for _, g := range command.CommandGroups(root) {
 		p.heading(2, g.Title[:1]+strings.ToLower(g.Title[1:])+" commands")
-		for _, c := range g.Commands {
-			commandSection(p, c, shared)
-		}
+		p.list(commandLines(g.Commands)...)
 	}
 }
 
-// commandSection describes c and its subcommands. It refers to the shared flags without repeating
-// them.
-func commandSection(p *page, c *cobra.Command, shared []command.Flag) {
-	p.heading(3, c.CommandPath())
-	if c.Name() == "completion" { // cobra's own help has long instructions for each shell
-		p.text("Print the completion script for `bash`, `zsh`, `fish` or `powershell`. It completes commands, flags, keys and names.")
-		p.block("text", "minikv completion SHELL")
-		return
-	}
-	description(p, cmp.Or(c.Long, c.Short+"."))
-	if c.HasSubCommands() {
-		p.table("Command", "Description")
-		for _, sub := range c.Commands() {
-			p.row(link(code(sub.CommandPath()), sub.CommandPath()), markdown(sub.Short))
+// commandLines returns a line for each command that can be run.
+func commandLines(commands []*cobra.Command) (lines []string) {
+	for _, c := range commands {
+		if c.HasSubCommands() && c.Name() != "completion" { // that has one for each shell
+			lines = append(lines, commandLines(c.Commands())...)
+			continue
 		}
-	} else {
-		p.block("text", c.UseLine())
+		lines = append(lines, code(strings.TrimPrefix(c.CommandPath(), "minikv "))+": "+sentence(c.Short))
 	}
-
-	var own []command.Flag
-	connects := false
-	for _, g := range command.FlagGroups(c) {
-		for _, f := range g.Flags {
-			if g.Title == command.ConnectionGroup && slices.ContainsFunc(shared, func(s command.Flag) bool { return s.Usage == f.Usage }) {
-				connects = true
-			} else {
-				own = append(own, f)
-			}
-		}
-	}
-	switch {
-	case c.Name() == "serve":
-		p.text("[Settings](settings.md) lists all flags of this command, with their defaults.")
-	case len(own) > 0:
-		flagTable(p, own)
-	}
-	if connects {
-		p.text("It also takes the " + link("connection flags", "Connection flags") + ".")
-	}
-	if c.Example != "" {
-		p.text("Examples:")
-		p.block("sh", unindent(c.Example))
-	}
-	for _, sub := range c.Commands() {
-		commandSection(p, sub, shared)
-	}
+	return lines
 }
-
-// description converts the long help of a command, whose indented paragraphs are preformatted.
-func description(p *page, help string) {
-	for paragraph := range strings.SplitSeq(strings.TrimSpace(help), "\n\n") {
-		switch {
-		case strings.HasPrefix(paragraph, "  MINIKV_"): // the table of secret variables in the help of serve
-			p.table("Variable", "Description")
-			for line := range strings.Lines(paragraph) {
-				name, usage, _ := strings.Cut(strings.TrimSpace(line), " ")
-				p.row(code(name), sentence(strings.TrimSpace(usage)))
-			}
-		case strings.HasPrefix(paragraph, " "):
-			p.block("text", unindent(paragraph))
-		default:
-			p.text(markdown(paragraph))
-		}
-	}
-}
-
-var indentation = regexp.MustCompile(`(?m)^  `)
-
-func unindent(lines string) string { return indentation.ReplaceAllString(lines, "") }
 
 // statedDefault matches a default value at the end of a flag's usage text.
 var statedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)

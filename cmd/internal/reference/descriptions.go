@@ -14,7 +14,7 @@ var verbSections = []struct {
 }{
 	{"Users", "The operations under `/admin/v1/iam/` act on the caller's account and have the names and fields " +
 		"of AWS's IAM API. The caller needs permission for the IAM action of the same name, such as " +
-		"`iam:CreateUser`. Fields are strings unless a type is shown. Lists return up to `MaxItems` " +
+		"`iam:CreateUser`. Lists return up to `MaxItems` " +
 		"entries (100 by default, at most 1000); while `IsTruncated` is true, pass the returned `Marker` " +
 		"to get the next page.", []verb{
 		{"iam/CreateUser", "Creates a user, without access keys or policies."},
@@ -200,15 +200,4 @@ var verbSections = []struct {
 		{"keyring/UnlockKeyring", "Unlocks the ring with `Secret`, which is a previous `cluster-secret` or the contents of a " +
 			"previous `ring.key`."},
 	}},
-}
-
-func verbDescription(path string) string {
-	for _, section := range verbSections {
-		for _, v := range section.verbs {
-			if v.path == path {
-				return v.description
-			}
-		}
-	}
-	return ""
 }

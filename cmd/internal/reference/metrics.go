@@ -8,9 +8,8 @@ import (
 
 func metricsPage(p *page) {
 	p.heading(1, "Metrics")
-	p.text(`Every node serves Prometheus metrics at ` + "`GET /metrics`" + ` on its REST port (5000). Requests
-		from the same machine need no credentials. Other machines need root credentials, unless the
-		[setting](settings.md) ` + "`public-metrics`" + ` is on.
+	p.text(`Every node serves Prometheus metrics at ` + "`GET /metrics`" + ` on its REST port (5000).
+		[Monitoring](../guides/monitoring.md#scrape-metrics-with-prometheus) says who may read them.
 
 		A node exports the metrics of its roles, and a single process has all roles. A metric with labels
 		appears once it has a value. The standard metrics of the Go runtime and the process

@@ -37,9 +37,11 @@ func (p *page) text(paragraphs string) {
 func (p *page) list(items ...string) {
 	p.WriteString("\n")
 	for _, item := range items {
-		p.WriteString(wrap("- "+item, "  "))
+		p.item(item)
 	}
 }
+
+func (p *page) item(text string) { p.WriteString(wrap("- "+text, "  ")) }
 
 func (p *page) block(language, lines string) { fmt.Fprintf(p, "\n```%s\n%s\n```\n", language, lines) }
 

@@ -15,10 +15,12 @@ func problemsPage(p *page) {
 		"`code` is stable: it keeps its meaning in later releases, which may add codes. The text of `message` may change.",
 		"`health` is the effect of this problem. The store's health is the worst of them.",
 		"`remedy` is a command line for a POSIX shell, without placeholders. It takes the endpoint and the credentials from the environment. "+
-			"It is absent if no command resolves the problem. The table says what you must do before you run it.",
+			"It is absent if no command resolves the problem. The list below says what you must do before you run it.",
 	)
-	p.table("Code", "Health", "Meaning", "What to do")
+	p.heading(2, "Codes, with what to do")
+	var lines []string
 	for _, k := range ops.ProblemKinds() {
-		p.row(code(string(k.Code)), string(k.Health), k.Meaning, k.Action)
+		lines = append(lines, code(string(k.Code))+" ("+string(k.Health)+"): "+k.Meaning+" "+k.Action)
 	}
+	p.list(lines...)
 }

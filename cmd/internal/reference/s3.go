@@ -12,11 +12,10 @@ import (
 )
 
 var s3Statuses = map[s3.State]string{
-	s3.Supported:      "Supported",
-	s3.Document:       "Supported",
-	s3.NoneAnswer:     "Not configurable",
-	s3.Unchanged:      "Default only",
-	s3.NotImplemented: "Not implemented",
+	s3.Supported:  "Supported",
+	s3.Document:   "Supported",
+	s3.NoneAnswer: "Not configurable",
+	s3.Unchanged:  "Default only",
 }
 
 // versioned lists the operations that need another IAM action when the request has a versionId.
@@ -69,36 +68,38 @@ func s3Page(p *page) {
 	p.row(s3Statuses[s3.Supported], "The operation is implemented. The notes give its main limits and differences from AWS.")
 	p.row(s3Statuses[s3.NoneAnswer], "The feature cannot be enabled. The operation responds as AWS does when it was never configured.")
 	p.row(s3Statuses[s3.Unchanged], "Accepted only with the default value; otherwise 501 `NotImplemented`.")
-	p.row(s3Statuses[s3.NotImplemented], "Returns 501 `NotImplemented`.")
 
 	p.heading(2, "Operations")
 	p.table("Operation", "Status", "IAM action", "Notes")
 	operations := slices.SortedFunc(slices.Values(s3.Operations()), func(a, b s3.Operation) int { return strings.Compare(a.Name, b.Name) })
 	unused := maps.Clone(s3Notes)
+	var missing []string
 	for _, op := range operations {
+		delete(unused, op.Name)
+		if op.State == s3.NotImplemented {
+			missing = append(missing, op.Name)
+			continue
+		}
 		action := code(string(op.Action))
 		if slices.Contains(versioned, op.Name) {
 			action += "; for a version, " + code(string(op.Action.OnVersion()))
 		}
 		p.row(op.Name, s3Statuses[op.State], action, s3Note(&op))
-		delete(unused, op.Name)
 	}
 	for name := range unused {
 		p.failf("s3Notes names %s, which is not an operation", name)
 	}
 	p.text("There are no directory buckets, so ListDirectoryBuckets is answered like ListBuckets.")
+	p.heading(2, "Operations that return 501")
+	p.text(strings.Join(missing, ", ") + ".")
 
 	p.heading(2, "IAM and STS actions")
 	p.text("The S3 port also serves these actions in AWS's query protocol, for `aws iam`, `aws sts`, the " +
 		"SDKs and Terraform. Other actions return `InvalidAction`. A policy names an action with its " +
-		"service, as in `iam:CreateUser`. The [admin API](admin-api.md) has the same actions in JSON and " +
-		"lists their fields.")
+		"service, as in `iam:CreateUser`. The [admin API](admin-api.md) describes them, and serves them in JSON.")
 	for _, service := range []string{identity.STS, identity.IAM} {
 		p.heading(3, strings.ToUpper(service))
-		p.table("Action", "Description")
-		for _, name := range identity.Names(service) {
-			p.row(name, verbDescription(service+"/"+name))
-		}
+		p.text(strings.Join(identity.Names(service), ", ") + ".")
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 func settingsPage(p *page) {
 	p.heading(1, "Settings")
-	p.text("Each setting of `minikv serve` is a flag, an environment variable, and a key in the YAML file " +
+	p.text("Each setting of `minikv serve` is a flag `--NAME`, an environment variable, and a key `NAME` in the YAML file " +
 		"that `--config` or `MINIKV_CONFIG` names. Flags override variables, which override the file. " +
 		"Secrets have no flag, because other users of the machine can see flags.\n\n" +
 		"The server refuses to start with an unknown key, an unknown `MINIKV_*` variable or an invalid " +
@@ -25,17 +25,24 @@ volume:
 		if s.Group != group {
 			group = s.Group
 			p.heading(2, group[:1]+strings.ToLower(group[1:])+" settings")
-			p.table("YAML key", "Flag and variable", "Type", "Default", "Description")
+			p.WriteString("\n")
 		}
-		names := code(s.Env)
-		if !s.Secret {
-			names = code("--"+s.Key) + " " + names
-		}
-		p.row(code(s.Key), names, s.Type, code(s.Default), sentence(s.Help()))
+		p.item(settingLine(s))
 	}
 	usersSection(p)
 	typesSection(p)
 	clientSection(p)
+}
+
+func settingLine(s config.Setting) string {
+	facts := []string{code(s.Env), s.Type}
+	if s.Secret {
+		facts = append(facts, "no flag")
+	}
+	if s.Default != "" {
+		facts = append(facts, "default "+code(s.Default))
+	}
+	return code(s.Key) + " (" + strings.Join(facts, ", ") + "): " + sentence(s.Help())
 }
 
 var userKeys = map[string]string{
@@ -52,7 +59,7 @@ var userKeys = map[string]string{
 func usersSection(p *page) {
 	p.heading(2, "Users in the configuration file")
 	p.text("`users` exists only as a YAML key. Each entry of the list is the root user of a separate " +
-		"account. To manage users while the store runs, use [`minikv user`](cli.md#minikv-user) instead.")
+		"account. To manage users while the store runs, use [`minikv user`](../guides/users.md) instead.")
 	p.table("Key", "Description")
 	for field := range reflect.TypeFor[config.User]().Fields() {
 		key := field.Tag.Get("yaml")
@@ -80,7 +87,7 @@ func typesSection(p *page) {
 var clientSettings = map[string][4]string{
 	"MINIKV_ENDPOINT": {"--endpoint", "endpoint", "`http://127.0.0.1:5000`", "URL of the REST API."},
 	"MINIKV_S3_ENDPOINT": {"--endpoint", "", "the port that the REST API names",
-		"URL of the S3 API, for [the commands that use it](connections.md#the-s3-address-of-commands)."},
+		"URL of the S3 API, for [the commands that use it](../guides/command-line.md#connect)."},
 	"MINIKV_ACCESS_KEY":    {"--access-key", "access_key", "", "Access key."},
 	"MINIKV_SECRET_KEY":    {"--secret-key", "secret_key", "", "Secret key."},
 	"MINIKV_SESSION_TOKEN": {"", "", "", "Session token of temporary credentials."},

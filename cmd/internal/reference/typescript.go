@@ -72,6 +72,8 @@ func (s *schema) tsType(t types.Type) string {
 		return "{\n" + members.String() + "}"
 	case *types.Interface:
 		return "unknown"
+	case *types.Basic:
+		return strings.Replace(basicName(t), "integer", "number", 1)
 	}
-	return strings.Replace(s.typeName(t), "integer", "number", 1)
+	return "string"
 }

@@ -75,6 +75,6 @@ func (p *plan) translateWebhook(t auditTarget) (ok bool) {
 		return false
 	}
 	p.settings["MINIKV_AUDIT_WEBHOOK"], p.settings["MINIKV_AUDIT_WEBHOOK_TOKEN"] = endpoint, token
-	p.note("the audit log goes to MinIO's webhook, in minikv's format (docs/guides/audit-log.md)")
+	p.note("the audit log goes to MinIO's webhook, in minikv's format (\"Audit log\" in docs/guides/security.md)")
 	return true
 }

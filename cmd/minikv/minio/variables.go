@@ -32,7 +32,7 @@ var unsupportedVariables = []struct{ prefix, instead string }{
 	{"MINIO_IDENTITY_", "users and identity providers are configured with `minikv` or `aws iam` (docs/guides/temporary-credentials.md)"},
 	{"MINIO_POLICY_PLUGIN_", "minikv evaluates policies itself"},
 	{"MINIO_LOGGER_", "the log goes to standard error"},
-	{"MINIO_COMPRESS", "minikv has no lists of extensions or MIME types: it detects data that does not compress (docs/guides/compression.md)"},
+	{"MINIO_COMPRESS", "minikv has no lists of extensions or MIME types: it detects data that does not compress (\"Compression\" in docs/guides/disks.md)"},
 }
 
 // ignoredVariables matches the MinIO settings for features that minikv does not have or handles

@@ -14,7 +14,7 @@ import (
 )
 
 func TestPropertiesAreDistinctAndDocumented(t *testing.T) {
-	docs, err := os.ReadFile("../../../docs/reference/behavior/import-export.md")
+	docs, err := os.ReadFile("../../../docs/guides/import-export.md")
 	require.NoError(t, err)
 	seen := map[string]bool{}
 	for _, prop := range properties {

@@ -34,11 +34,11 @@ storage:
   className: ""           # empty: the cluster's default
   disks: 1                # persistent volume claims per node
   # Erasure code of a new store, such as 4+2; it needs that many disks in all. Empty: replicas. See
-  # docs/guides/erasure-coding.md.
+  # docs/guides/disks.md.
   code: ""
 
 # Backups of the whole store. Set url or existingClaim, and then run minikv repo init in a pod. See
-# "Backups" in docs/guides/kubernetes.md.
+# "Backups" in docs/guides/containers.md.
 backup:
   url: ""                 # https://HOST/BUCKET/PREFIX on another S3 server
   existingClaim: ""       # a claim for a directory; ReadWriteMany unless replicas is 1
@@ -76,7 +76,7 @@ service:
   annotations: {}
 
 # With an ingress, list its controller's addresses in settings.trusted-proxies. Otherwise all clients
-# share one limit of failed sign-ins. See "Ingress" in docs/guides/kubernetes.md.
+# share one limit of failed sign-ins. See "Ingress" in docs/guides/containers.md.
 ingress:
   enabled: false          # routes to the S3 port
   className: ""

@@ -196,7 +196,7 @@ func TestLint(t *testing.T) {
 // chart rendered with its default values and an existing Secret. With -update, the test rewrites
 // the file.
 func TestManifest(t *testing.T) {
-	const file, head = "../../../deploy/kubernetes.yaml", `# The chart in deploy/helm/minikv, rendered with its defaults. See docs/guides/kubernetes.md.
+	const file, head = "../../../deploy/kubernetes.yaml", `# The chart in deploy/helm/minikv, rendered with its defaults. See docs/guides/containers.md.
 # Written by: cd e2e/deploy/chart && go test -run TestManifest -update
 `
 	files, err := render("{auth: {existingSecret: minikv}}", nil)

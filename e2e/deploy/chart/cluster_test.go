@@ -66,7 +66,7 @@ func TestReleaseOperationsUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
-	for _, verb := range []string{"drain", "remove"} { // the scale-in steps of docs/guides/kubernetes.md
+	for _, verb := range []string{"drain", "remove"} { // the scale-in steps of docs/guides/containers.md
 		eventually(t, verb, func() error { // remove is refused while the node has shards
 			_, err := k.exec("node", verb, "minikv-4")
 			return err

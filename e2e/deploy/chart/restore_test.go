@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestBackupIsRestoredIntoNewReleases follows the section Backups of docs/guides/kubernetes.md. It
+// TestBackupIsRestoredIntoNewReleases follows the section Backups of docs/guides/containers.md. It
 // backs up a single pod, and restores it into a single pod and into a cluster with several disks.
 func TestBackupIsRestoredIntoNewReleases(t *testing.T) {
 	l := newLab(t)

@@ -46,7 +46,7 @@ func TestServiceAccountTokenReplacesAccessKey(t *testing.T) {
 		return err
 	})
 
-	out, err := run(documentedCommands(t, "guides/kubernetes.md", "## Authenticate pods with service account tokens"))
+	out, err := run(documentedCommands(t, "guides/containers.md", "## Authenticate pods with service account tokens"))
 	require.NoError(t, err)
 	require.Contains(t, out, `"issuer":"`+a.URL+`"`)
 	script := documentedCommands(t, "guides/temporary-credentials.md", "## OpenID Connect (OIDC)")

@@ -7,7 +7,6 @@ unset MAKEFLAGS MAKELEVEL       # inherited from the make that runs this test
 unset AWS_CA_BUNDLE AWS_PROFILE # Debian's rclone fails if AWS_CA_BUNDLE is set
 exec 9>&1                       # fd 9 reaches the test's output even from within $(...)
 printf '%s\n' fail-with-body silent show-error >"$HOME/.curlrc"
-export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=change-me-please AWS_DEFAULT_REGION=us-east-1 # the README tells readers to set these
 _servers=() _starting=() _nodes=0 _left_out=
 read -ra _s3 <<<"$NODES_S3"
 read -ra _rest <<<"$NODES_REST"

@@ -2,7 +2,7 @@
 
 // Package accessdiff compares the authorization decisions of a real MinIO with those of minikv
 // under the name minio: in a new store, after a takeover, and after the setup job has run again.
-// Each difference must belong to a class in docs/reference/minio-access.md.
+// Each difference must belong to a class in docs/reference/minio.md.
 //
 // Begin with the type scenario, and with TestDecisionsAgreeWithMinIO.
 package accessdiff
@@ -56,7 +56,7 @@ func compare(t *testing.T, d difference, seen map[string]int) {
 }
 
 func TestTheManualListsTheClasses(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/minio-access.md")
+	page, err := os.ReadFile("../../../docs/reference/minio.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Remaining differences\n")
 	section, _, _ = strings.Cut(section, "\n## ")

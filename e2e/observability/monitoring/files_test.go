@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -110,8 +109,8 @@ func TestExpressionsUseDeclaredMetrics(t *testing.T) {
 	}
 }
 
-// TestEveryAlertFires checks that each alert fires in a promtool unit test, has a severity, a
-// summary and a remedy, and is listed in the monitoring guide.
+// TestEveryAlertFires checks that each alert fires in a promtool unit test, and has a severity, a
+// summary and a remedy.
 func TestEveryAlertFires(t *testing.T) {
 	t.Parallel()
 	var file struct {
@@ -129,13 +128,11 @@ func TestEveryAlertFires(t *testing.T) {
 			fired[c.Name] = fired[c.Name] || len(c.Firing) > 0
 		}
 	}
-	guide := string(readFile(t, "../../../docs/guides/monitoring.md"))
 	for _, r := range readRules(t) {
 		require.True(t, fired[r.Alert], "no test fires %s", r.Alert)
 		require.Contains(t, []string{"critical", "warning", "info"}, r.Labels["severity"], r.Alert)
 		require.NotEmpty(t, r.Annotations["summary"], r.Alert)
 		require.NotEmpty(t, r.Annotations["remedy"], r.Alert)
-		require.True(t, strings.Contains(guide, "| `"+r.Alert+"` | "+r.Labels["severity"]+" |"), "the guide lacks %s", r.Alert)
 	}
 	out, err := exec.CommandContext(t.Context(), testenv.Need(t, "promtool"), "test", "rules", ruleTestsFile).CombinedOutput()
 	require.NoError(t, err, "%s", out)

@@ -147,7 +147,7 @@ func TestTwoLengthsAreRefused(t *testing.T) {
 
 // Every reserved path segment is listed in the reference of the REST API.
 func TestReservedSegmentsAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../../../docs/reference/rest-api.md")
+	doc, err := os.ReadFile("../../../docs/guides/key-value.md")
 	require.NoError(t, err)
 	for name := range reserved {
 		require.Contains(t, string(doc), "`"+name+"`")

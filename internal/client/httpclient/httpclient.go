@@ -2,7 +2,7 @@
 // [Options], in which each kind of connection states how it differs from the others.
 //
 // For a server that a user may name, use package egress, which builds on this one.
-// docs/reference/connections.md lists the kinds of connections.
+// docs/guides/tls-and-proxies.md lists the kinds of connections.
 package httpclient
 
 import (

@@ -65,6 +65,12 @@ var sources = map[string]string{
 	"pyiceberg-python": "the python of conda-forge's pyiceberg, pyarrow, boto3, polars and python-duckdb, linked under this name",
 	"trino-server":     "the package of that name from conda-forge",
 
+	"gcc":        "apt install gcc",
+	"initdb":     "apt install postgresql",
+	"litestream": "conda-forge's litestream",
+	"pgbackrest": "apt install pgbackrest",
+	"sccache":    "conda-forge's sccache",
+
 	"brokers":         "go build in e2e/tools/brokers",
 	"epmd":            "apt install rabbitmq-server",
 	"rabbitmq-server": "apt install rabbitmq-server",

@@ -1,5 +1,5 @@
 # A typical bucket module. TestOpenTofu adds the provider and backend blocks of
-# docs/guides/terraform.md.
+# docs/guides/applications.md.
 
 terraform {
   required_providers {
