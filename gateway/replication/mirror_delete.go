@@ -84,6 +84,9 @@ func (m *mirror) remove(ctx context.Context, there *remoteObject, asks deletionP
 	if may, err := m.mayDelete(ctx, there, asks); !may {
 		return err
 	}
+	if err := m.checkTurn(ctx); err != nil {
+		return err
+	}
 	var condition s3client.Condition
 	if there.Version == "" {
 		condition.ETag = there.ETag
@@ -93,6 +96,16 @@ func (m *mirror) remove(ctx context.Context, there *remoteObject, asks deletionP
 		return nil
 	}
 	return err
+}
+
+// checkTurn must be called between reading the remote and deleting what was read. A gateway that
+// was cut off may otherwise delete what the worker's next holder has sent for a later change, such
+// as a version that a restore has put back.
+func (m *mirror) checkTurn(ctx context.Context) error {
+	if _, err := standbyrpc.PositionInTurn(object.WithCaller(ctx, nil), m.meta, m.bucket.Id, m.worker().Name, m.turn); err != nil {
+		return outageError{err}
+	}
+	return nil
 }
 
 // sendDeleteVersion replicates the removal of a version, by deleting its replicas, or of a delete
@@ -146,9 +159,8 @@ func (m *mirror) removeMarkersAbove(ctx context.Context, key string, obj *object
 			return err
 		}
 	}
-	// A listed marker may come from the worker's next holder, and stand for a later delete.
-	if _, err := standbyrpc.PositionInTurn(object.WithCaller(ctx, nil), m.meta, m.bucket.Id, m.worker().Name, m.turn); err != nil {
-		return outageError{err}
+	if err := m.checkTurn(ctx); err != nil {
+		return err
 	}
 	// A restore may have brought back other tags with the version.
 	if err := m.setProperties(ctx, key, obj, hidden); err != nil {

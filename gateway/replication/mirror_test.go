@@ -263,25 +263,52 @@ func TestALateDeleteRequestDoesNotRemoveANewerObject(t *testing.T) {
 func TestFormerHolderOfTheWorkerUploadsNothing(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.replicate(b, standbyRules)
-		var once sync.Once
-		b.fail(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-			once.Do(func() {
-				assert.Equal(t, http.MethodHead, r.Method)
-				answer, err := a.meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_Replication{Replication: &metapb.ReplicationQuery{BucketId: a.row().Id}}})
-				assert.NoError(t, err)
-				row := answer.GetReplication().Workers[0]
-				_, err = a.meta.Do(t.Context(), &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
-					BucketId: row.BucketId, Name: row.Name, Node: "other", Beat: row.Beat,
-				}}})
-				assert.NoError(t, err)
-			})
-			next.ServeHTTP(w, r)
-		})
+		a.loseWorkerAtTheNextRequestTo(b)
 		a.put("key", strings.Repeat("x", 100<<10)) // large enough for a HEAD before the upload
 		advanceTime(5 * time.Second)
 		require.Zero(t, len(b.contents()))
 		a.sync() // the gateway takes the worker back, because the other holder is silent
 		require.Equal(t, 1, len(b.contents()))
+	})
+}
+
+// The next holder may likewise have made the object current again, after a restore or the removal
+// of a delete marker. A repeated deletion would then remove it for good.
+func TestFormerHolderOfTheWorkerDeletesNothing(t *testing.T) {
+	for _, deleted := range []string{"object", "version"} {
+		t.Run(deleted, func(t *testing.T) {
+			withSites(t, func(t *testing.T, a, b *site) {
+				enableVersioning(a, b)
+				a.replicate(b, standbyRules)
+				version := a.put("key", "1")
+				a.sync()
+				a.loseWorkerAtTheNextRequestTo(b)
+				a.remove(map[string]string{"object": "key", "version": "key?versionId=" + version}[deleted])
+				advanceTime(5 * time.Second)
+				require.Equal(t, []string{"key=1"}, b.contents())
+				a.sync()
+				require.Equal(t, a.contents(), b.contents())
+			})
+		})
+	}
+}
+
+// loseWorkerAtTheNextRequestTo lets another gateway claim the worker while s reads from the remote.
+func (s *site) loseWorkerAtTheNextRequestTo(remote *site) {
+	var once sync.Once
+	remote.fail(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		once.Do(func() {
+			assert.Contains(s.t, []string{http.MethodHead, http.MethodGet}, r.Method)
+			query := &metapb.ReplicationQuery{BucketId: s.row().Id}
+			answer, err := s.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_Replication{Replication: query}})
+			assert.NoError(s.t, err)
+			row := answer.GetReplication().Workers[0]
+			_, err = s.meta.Do(s.t.Context(), &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
+				BucketId: row.BucketId, Name: row.Name, Node: "other", Beat: row.Beat,
+			}}})
+			assert.NoError(s.t, err)
+		})
+		next.ServeHTTP(w, r)
 	})
 }
 
