@@ -220,7 +220,7 @@ func (c *Coordinator) raiseDuty() upkeep.Duty {
 
 func (c *Coordinator) isRaiseDue(ctx context.Context) bool {
 	// The operator of a restored store may be on the way back to the previous release.
-	if cluster := c.node.Cluster(); cluster.Keep || cluster.Isolated || cluster.Loading {
+	if cluster := c.node.Cluster(); cluster.GetKeep() || cluster.GetIsolated() || cluster.GetLoading() {
 		return false
 	}
 	if c.cfg.OwnInfo != nil {

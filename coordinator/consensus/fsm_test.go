@@ -60,7 +60,7 @@ func TestTheClusterRowIsNeverAheadOfReads(t *testing.T) {
 	if s.machine.Cluster() == nil {
 		t.Fatal("the first entry did not found the cluster")
 	}
-	if row := s.cluster(); row != nil {
+	if row := s.committedCluster.Load(); row != nil {
 		t.Fatalf("a dropped batch left the row %v", row)
 	}
 }
