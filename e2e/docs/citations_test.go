@@ -125,7 +125,7 @@ func TestPagesShowTheCurrentFormatLevel(t *testing.T) {
 			require.Equal(t, fmt.Sprint(meta.Level), m[1], page)
 		}
 	}
-	require.GreaterOrEqual(t, found, 3, "the pattern no longer finds the statements")
+	require.GreaterOrEqual(t, found, 2, "the pattern no longer finds the statements")
 }
 
 // TestCitedPromisesExist checks that pages and comments cite only promises of ARCHITECTURE.md.

@@ -60,7 +60,7 @@ func TestPgBackRestRecipe(t *testing.T) {
 	dir, err := os.MkdirTemp("", "pg") // another user cannot enter t.TempDir, and a socket's path is short
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
-	local := strings.NewReplacer("127.0.0.1:9000", strings.TrimPrefix(node.S3, "https://"), "=apps", "="+bucket,
+	local := strings.NewReplacer(":9000", strings.TrimPrefix(node.S3, "https://127.0.0.1"), "=apps", "="+bucket,
 		"=admin", "="+harness.RootUser, "change-me-please", harness.RootPassword, "/etc/", dir+"/",
 		"/var/lib/postgresql/15/main", dir+"/db\npg1-socket-path="+dir, "sudo -u postgres ", "")
 	for name, content := range map[string]string{

@@ -23,7 +23,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// layoutCodes maps a number of disks to the erasure code that docs/guides/disks.md lists
+// layoutCodes maps a number of disks to the erasure code that docs/guides/planning.md lists
 // as its default. An empty string means replicas only.
 var layoutCodes = map[int]string{3: "", 4: "2+2", 5: "2+2", 6: "3+2", 7: "4+2", 8: "5+2"}
 
