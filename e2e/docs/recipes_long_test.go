@@ -75,7 +75,8 @@ func TestPgBackRestRecipe(t *testing.T) {
 	bash := exec.CommandContext(t.Context(), "bash", "-exc", script)
 	bash.Dir = dir
 	bash.Env = []string{"PATH=" + programs + ":" + os.Getenv("PATH"), "HOME=" + dir,
-		"PGBACKREST_CONFIG=" + dir + "/pgbackrest.conf", "PGBACKREST_LOCK_PATH=" + dir + "/lock", "PGBACKREST_LOG_LEVEL_FILE=off"}
+		"PGBACKREST_CONFIG=" + dir + "/pgbackrest.conf", "PGBACKREST_LOCK_PATH=" + dir + "/lock", "PGBACKREST_LOG_LEVEL_FILE=off",
+		"PGBACKREST_SPOOL_PATH=" + dir + "/spool"}
 	if os.Geteuid() == 0 { // PostgreSQL refuses to run as root
 		const nobody = 65534
 		require.NoError(t, os.Chown(dir, nobody, nobody))
