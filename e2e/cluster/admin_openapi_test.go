@@ -29,7 +29,7 @@ func loadOpenAPI(t *testing.T) *openAPI {
 
 func (a *openAPI) check(op ops.Spec, request, answer []byte) {
 	post := a.document.Paths.Value("/admin/v1/" + op.Name).Post
-	if post.RequestBody != nil {
+	if post.RequestBody != nil && len(request) > 0 { // the body is optional
 		a.match(op, post.RequestBody.Value.Content.Get("application/json").Schema, request)
 	}
 	response := post.Responses.Status(200).Value.Content

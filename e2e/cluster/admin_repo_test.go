@@ -50,7 +50,7 @@ func (x *adminSuite) repository(t *testing.T) {
 	n.Env = append(n.Env, settings...)
 	require.NoError(t, n.Open())
 	restored := site.At(n, x.client)
-	restored.Admin = recorder{restored.REST, &x.succeeded}
+	restored.Admin = recorder{restored.REST, x.api, &x.succeeded}
 	require.Equal(t, made, site.Do(t, restored, ops.RepoLoad, &ops.RepoLoadRequest{}).Backup)
 	var metadata download
 	_, err := restored.Admin.Operate(t.Context(), ops.RepoLoaded.Spec, nil, &metadata)

@@ -16,8 +16,8 @@ import (
 	"minikv/internal/testutil/testenv"
 )
 
-// TestRecipes runs the recipes that need no other server. TestPgBackRestRecipe and the long tests of
-// e2e/s3 run the others.
+// TestRecipes runs the recipes that need no other server. TestPgBackRestRecipe and the long tests
+// of e2e/s3 run the others.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	testenv.NeedAll(t, "gcc", "pyiceberg-python")

@@ -16,9 +16,11 @@ import (
 func TestPropertiesAreDistinctAndDocumented(t *testing.T) {
 	docs, err := os.ReadFile("../../../docs/guides/import-export.md")
 	require.NoError(t, err)
+	lossesOfFolders, err := os.ReadFile("../../../docs/guides/migrate-from-minio.md")
+	require.NoError(t, err)
 	seen := map[string]bool{}
 	for _, prop := range properties {
-		require.Contains(t, string(docs), "`"+prop.name+"`")
+		require.Contains(t, string(docs)+string(lossesOfFolders), "`"+prop.name+"`")
 		require.False(t, seen[prop.name], prop.name)
 		seen[prop.name] = true
 		if of := prop.object; of != nil && of.value != nil {
