@@ -156,6 +156,7 @@ func testBothDirections(t *testing.T, r *replicated.Bucket) {
 	back.Replicate(0, "add", append([]string{r.From.S3 + "/" + r.Bucket + "-third"}, replicated.RootKeys...)...)
 	r.Put(r.Here, "later", "value")
 	r.AwaitStatus("the refusal", func(s ops.Replication) bool { return strings.Contains(s.Error, "rules of its own") })
+	back.Wait()
 	back.Replicate(0, "rm", "--all")
 	r.Wait()
 	r.RequireEqual()
