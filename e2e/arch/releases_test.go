@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// supportedPackages keep their API; see docs/guides/upgrade.md.
+// supportedPackages keep their API; see docs/reference/compatibility.md.
 var supportedPackages = []string{"sigv4", "volume", "volume/store"}
 
 // TestOnlySupportedPackagesDeprecate checks that no other package keeps a name for old programs.
