@@ -35,6 +35,19 @@ func runUntilLongLog(t *testing.T, fs vfs.FS, keys *[]string) *Node {
 	return n
 }
 
+// newestSharedTable returns the newest table of the database that a snapshot has too. A compaction
+// that ends during the stop can leave newer ones.
+func newestSharedTable(t *testing.T, fs vfs.FS) string {
+	inSnapshots := map[string]bool{}
+	for name := range filesBelow(t, fs, path.Join(testDir, snapshotDir)) {
+		inSnapshots[path.Base(name)] = true
+	}
+	files := slices.Collect(maps.Keys(filesBelow(t, fs, path.Join(testDir, stateDir))))
+	return slices.Max(slices.DeleteFunc(files, func(name string) bool {
+		return !isTable(name) || !inSnapshots[path.Base(name)]
+	}))
+}
+
 func TestADamagedNewestTableIsRebuiltAfterACleanStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
@@ -51,9 +64,7 @@ func TestADamagedNewestTableIsRebuiltAfterACleanStop(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, previous+1, first, "the log reaches back to the previous snapshot, and no further")
 
-		files := slices.Sorted(maps.Keys(filesBelow(t, fs, path.Join(testDir, stateDir))))
-		tables := slices.DeleteFunc(files, func(name string) bool { return !isTable(name) })
-		modifyFile(t, fs, tables[len(tables)-1], func(b []byte) { b[10] ^= 1 })
+		modifyFile(t, fs, newestSharedTable(t, fs), func(b []byte) { b[10] ^= 1 })
 		in, err := inspect(fs, testDir, integrity.Start)
 		require.NoError(t, err)
 		require.False(t, in.state.intact || in.snapshots[0].intact, "the snapshot shares the table")
