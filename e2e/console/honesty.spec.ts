@@ -107,7 +107,7 @@ test("folders become public and private one by one, and another's Deny stays", a
 
 fullTest("a CORS rule is added to the current ones, with an origin that can match", async ({ page, store }) => {
   await open(page, store, "#/buckets/photos/web");
-  await button(page, "Add rule").first().click();
+  await button(page.getByRole("region", { name: "Cross-origin resource sharing" }), "Add rule").click();
   await dialog(page).getByLabel("Origins").fill("c.example.com");
   await submit(page);
   await expect(dialog(page)).toContainText("is not an origin");

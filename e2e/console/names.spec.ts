@@ -75,7 +75,7 @@ test("refusals name their cause", async ({ page, store }) => {
   const body = "<WebsiteConfiguration><IndexDocument><Suffix>i</Suffix></IndexDocument></WebsiteConfiguration>";
   await store.s3("PUT", "photos", "", { query: "website", body });
   await page.goto(`${store.first.consoleURL}#/buckets/photos/web`);
-  await button(page, "Add rule").last().click();
+  await button(page.getByRole("region", { name: "Website redirects" }), "Add rule").click();
   await expectRefusal(page, "at least one field under Redirect");
 
   await page.goto(`${store.first.consoleURL}#/buckets/photos/access`);
