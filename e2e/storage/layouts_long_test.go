@@ -20,8 +20,8 @@ import (
 )
 
 // TestEveryLayoutRecovers has servers with three to eight disks, and clusters with as many nodes,
-// lose two of them, which they claim to survive (I14, I26). An operator who only follows the advice
-// in the status and in refused starts must end up with a healthy store and all objects.
+// lose two of them, from which they claim to recover (I14, I26). An operator who only follows the
+// advice in the status and in refused starts must end up with a healthy store and all objects.
 //
 // The first three disks hold the metadata, and the first three nodes are the coordinators, so the
 // cases lose different numbers of those.
@@ -48,7 +48,7 @@ func TestEveryLayoutRecovers(t *testing.T) {
 func TestEveryLayoutRecoversDisksOfNodes(t *testing.T) {
 	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "32", "--code", "3+2")
 	n := c.Nodes[2]
-	objects := storeAllKinds(t, n, "3+2")
+	objects := storeAllKinds(t, n, "3+2", 2)
 	disktest.Unplug(t, c.Nodes[0].Disks[0])
 	disktest.Unplug(t, c.Nodes[1].Disks[1])
 	operator.AwaitDisks(t, n, "two disks are missing", func(all []ops.Disk) bool {

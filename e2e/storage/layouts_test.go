@@ -32,7 +32,7 @@ var layoutCodes = map[int]string{3: "", 4: "2+2", 5: "2+2", 6: "3+2", 7: "4+2", 
 // stopped while the disks are unplugged.
 func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string) {
 	n := harness.Start(t, harness.Options{Disks: disks, Args: args})
-	objects := storeAllKinds(t, n, layoutCodes[disks])
+	objects := storeAllKinds(t, n, layoutCodes[disks], 2)
 	if !running {
 		require.NoError(t, n.Stop())
 	}
@@ -87,7 +87,8 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 	if size > 3 {
 		operator.MustRun(t, survivor, "pool", "add", "--default")
 	}
-	objects := storeAllKinds(t, survivor, layoutCodes[size])
+	const votersToSpare = 1
+	objects := storeAllKinds(t, survivor, layoutCodes[size], votersToSpare)
 	operator.AwaitEqualLogs(t, survivor)
 
 	for i, n := range nodes {
@@ -138,13 +139,14 @@ func loseNodes(t *testing.T, size int, lost []int, running bool) {
 type mixedBucket struct {
 	*disktest.Load
 	multipart []byte
+	survives  int // the lost disks that need no restore
 }
 
-// storeAllKinds creates and fills a mixedBucket. It also checks that the default pool claims to
-// survive the loss of two disks and, unless code is empty, that it uses that erasure code.
-func storeAllKinds(t *testing.T, n *harness.Node, code string) *mixedBucket {
+// storeAllKinds creates and fills a mixedBucket. It also checks the claims of the default pool
+// and, unless code is empty, that it uses that erasure code.
+func storeAllKinds(t *testing.T, n *harness.Node, code string, survives int) *mixedBucket {
 	t.Helper()
-	x := &mixedBucket{disktest.NewLoad(t, n), harness.Noise(1, 5<<20+70_000)}
+	x := &mixedBucket{disktest.NewLoad(t, n), harness.Noise(1, 5<<20+70_000), survives}
 	x.Write(40)
 	upload := harness.NewUpload(t, x.Client, &x.Bucket, "multipart")
 	upload.Must(1, x.multipart[:5<<20])
@@ -155,12 +157,20 @@ func storeAllKinds(t *testing.T, n *harness.Node, code string) *mixedBucket {
 		return st.Health == ops.Healthy && st.Counts.StagedObjects == 0
 	})
 	pool := operator.DefaultPool(t, n)
-	require.Equal(t, 2, pool.Present.Disks)
+	x.checkClaims(pool)
 	if code != "" {
 		require.Equal(t, code, pool.Code)
 		require.Positive(t, pool.Stripes)
 	}
 	return x
+}
+
+// checkClaims checks that the pool claims to recover from the loss of two disks, and says how many
+// of them need no restore.
+func (x *mixedBucket) checkClaims(pool ops.Pool) {
+	x.T.Helper()
+	require.Equal(x.T, 2, pool.Recoverable.Disks)
+	require.Equal(x.T, x.survives, pool.Present.Disks)
 }
 
 func (x *mixedBucket) readAll() {
@@ -184,14 +194,14 @@ func (x *mixedBucket) checkDegraded() {
 	x.Write(2)
 }
 
-// checkRecovered checks that all objects are intact, that the store again survives the loss of two
-// disks, and that it accepts objects of all sizes.
+// checkRecovered checks that all objects are intact, that the store makes its first claims again,
+// and that it accepts objects of all sizes.
 func (x *mixedBucket) checkRecovered(n *harness.Node) {
 	x.T.Helper()
 	x.readAll()
 	x.Write(5)
 	operator.AwaitHealthy(x.T, n)
-	require.Equal(x.T, 2, operator.DefaultPool(x.T, n).Present.Disks)
+	x.checkClaims(operator.DefaultPool(x.T, n))
 	answer, problems, _ := harness.Verify(x.T, n, "--deep")
 	require.True(x.T, answer.Sound, "%+v: %v", answer, problems)
 }

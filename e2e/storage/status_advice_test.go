@@ -37,7 +37,7 @@ func TestStatusOfAPausedRebuild(t *testing.T) {
 func TestStatusOfALostMajority(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 6, Args: []string{"--code", "2+2", "--shards", "64", "--down-after", "2s", "--out-after", "3s"}})
-	objects := storeAllKinds(t, n, "2+2")
+	objects := storeAllKinds(t, n, "2+2", 2)
 	disktest.Unplug(t, n.Disks[4])
 	disktest.Unplug(t, n.Disks[5])
 	st := harness.StatusShows(t, n, "only blocked moves are left", func(st ops.StatusAnswer) bool {
@@ -98,7 +98,7 @@ func TestMetadataOnSSDs(t *testing.T) {
 	require.Contains(t, n.CLI(t, "node", "set-weight", "5", "0").Err, "the empty pool 3+2 was replaced by 2+2")
 	operator.MustRun(t, n, "node", "set-weight", "6", "0")
 	operator.MustRun(t, n, "rebalance", "start", "--wait")
-	storeAllKinds(t, n, "2+2")
+	storeAllKinds(t, n, "2+2", 2)
 	operator.AwaitDisks(t, n, "the SSDs have the metadata, and nothing else", func(all []ops.Disk) bool {
 		return !slices.ContainsFunc(all[4:], func(d ops.Disk) bool { return d.Shards > 0 || !d.Metadata })
 	})
