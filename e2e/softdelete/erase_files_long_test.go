@@ -50,7 +50,7 @@ func TestEraseNamesAMissingDisk(t *testing.T) {
 	require.NoError(t, n.Stop())
 	require.NoError(t, errors.Join(os.RemoveAll(disk), os.Rename(disk+".gone", disk)))
 	n.Run()
-	require.Contains(t, erasePeople(t, n, 0), "purged 0 objects")
+	require.Contains(t, repeatErasure(t, n), "purged 0 objects")
 	require.Empty(t, s.filesByMarker(t, n))
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(), "crm")))
 }
@@ -94,7 +94,7 @@ func TestEraseWithSeparateRoles(t *testing.T) {
 	require.Contains(t, erasePeople(t, n, 8), hung.Name+": nothing is erased: the node does not answer")
 	hung.Thaw()
 	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
-	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
+	require.Contains(t, repeatErasure(t, n), "3 coordinators and 3 volumes")
 	require.Empty(t, s.filesByMarker(t, slices.Collect(maps.Values(f.Nodes))...))
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
 }
@@ -188,7 +188,7 @@ func TestEraseWaitsForReads(t *testing.T) {
 	_, err = got.ReadFrom(download.Body)
 	require.NoError(t, errors.Join(err, download.Body.Close()))
 	require.True(t, bytes.Equal(body, got.Bytes()))
-	erasePeople(t, n, 0)
+	repeatErasure(t, n)
 	require.Empty(t, s.filesByMarker(t, n))
 }
 
@@ -229,7 +229,7 @@ func TestEraseSurvivesACrash(t *testing.T) {
 		n.Run()
 		require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(), "crm")))
 	}
-	erasePeople(t, n, 0)
+	repeatErasure(t, n)
 	require.Empty(t, s.filesByMarker(t, n))
 	operator.RequireIntact(t, n)
 }

@@ -144,6 +144,12 @@ func erasePeople(t *testing.T, n *harness.Node, code int) string {
 	return operator.Run(t, n, code, "undo", "purge", "crm/people/", "--erase", "--yes")
 }
 
+// repeatErasure completes an erasure whose purge has left nothing, as the command advises.
+func repeatErasure(t *testing.T, n *harness.Node) string {
+	t.Helper()
+	return operator.Run(t, n, 0, "undo", "purge", "crm/people/", "--erase", "--gone", "--yes")
+}
+
 // requireErased erases the objects below crm/people/ while a client writes. It checks that no file
 // contains a marker and that all other objects are intact, both before and after a crash of all
 // nodes.
@@ -242,7 +248,7 @@ func testEraseWithAbsentNode(t *testing.T, leave, comeBack func(*harness.Node)) 
 	require.Contains(t, erasePeople(t, n, 8), down.Name+": nothing is erased: the node does not answer")
 	comeBack(down)
 	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
-	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
+	require.Contains(t, repeatErasure(t, n), "3 coordinators and 3 volumes")
 	require.Empty(t, s.filesByMarker(t, c.Nodes...))
 	restartAll(t, c.Nodes)
 	require.True(t, maps.Equal(s.live, bodiesOf(t, down.AWS(harness.Retries), "crm")))
