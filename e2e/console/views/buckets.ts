@@ -4,12 +4,12 @@ import type { View, Views } from "./view";
 
 const click = (name: string | RegExp) => (page: Page) => page.getByRole("button", { name }).first().click();
 
-/** The bucket list when its request gets this response. */
+/** The bucket list when both of its requests get this response. */
 const listAnswers = (name: string, shows: string, status: number, json: object): View => ({
   name,
   route: "#/buckets",
   shows,
-  before: (page) => page.route("**/ListAccessibleBuckets", (route) => route.fulfill({ status, json })),
+  before: (page) => page.route("**/{ListAccessibleBuckets,ListUsage}", (route) => route.fulfill({ status, json })),
 });
 
 async function seed(store: Store): Promise<void> {
