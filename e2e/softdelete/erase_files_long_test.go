@@ -86,7 +86,7 @@ func TestEraseNamesANodeThatHangs(t *testing.T) {
 
 func TestEraseWithSeparateRoles(t *testing.T) {
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1})
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Args: []string{harness.StableLeader}})
 	n, hung := f.Gateways()[0], f.Volumes()[0]
 	s := writeMarkedObjects(t, n)
 	deletePeople(t, n)

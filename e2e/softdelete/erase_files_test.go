@@ -239,7 +239,7 @@ func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
 // The erasure must report that node, and must succeed after comeBack.
 func testEraseWithAbsentNode(t *testing.T, leave, comeBack func(*harness.Node)) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil)
+	c := harness.StartCluster(t, 3, nil, harness.StableLeader)
 	_, followers := c.Roles()
 	n, down := followers[0], followers[1]
 	s := writeMarkedObjects(t, n)
