@@ -49,7 +49,8 @@ export MINIO_PROMETHEUS_JOB_ID="minio-job"
 		name: "Bitnami image without variables", uid: 1001, volumes: "/bitnami/minio/data",
 		command: "docker-entrypoint.sh",
 		minio:   "server /bitnami/minio/data", minioEnv: "MINIO_ROOT_USER=minio MINIO_ROOT_PASSWORD=miniosecret",
-		url: "http://minio:9000", user: "minio", password: "miniosecret",
+		url: "http://localhost:9000", user: "minio", password: "miniosecret",
+		check: "fails mc alias set remote http://minio:9000 minio miniosecret",
 	},
 	{
 		name: "GitLab chart", uid: 1000, volumes: "/export",

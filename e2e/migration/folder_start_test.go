@@ -54,3 +54,22 @@ func TestStartOnFolderTakesItOverOnce(t *testing.T) {
 	}
 	serve("minikv status")
 }
+
+// The default credentials work only for local clients, and the takeover is one of them.
+func TestStartOnFolderWorksWithTheDefaultCredentials(t *testing.T) {
+	t.Parallel()
+	r := newSandbox(t)
+	_, err := sampleFolder().Write(r.dir + "/data")
+	require.NoError(t, err)
+	env := "MINIO_KMS_SECRET_KEY=" + foldertest.KMSKey
+	server, log := r.container(t.Context(), env, "exec minio server '/data/disk{1...4}'"), new(syncBuffer)
+	server.Stdout, server.Stderr = log, log
+	require.NoError(t, server.Start())
+	defer func() {
+		_, _ = server.Process.Kill(), server.Wait()
+		t.Log(log.String())
+	}()
+
+	r.do(env, "mc ready local")
+	r.do(env, `set -ex; test "$(mc cat 'local/photos/a &é+')" = current; mc admin user list local | grep ann`)
+}

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"net"
 	"net/http"
 
 	"minikv/internal/minio/miniofolder"
@@ -57,6 +58,9 @@ const (
 	WouldRemove = "The source has deleted it since the import."
 )
 
+// loopback is the address of both ends of a request. The default credentials work only from there.
+var loopback = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+
 // RoundTrip implements http.RoundTripper. It keeps the request and the response in memory.
 func (s Store) RoundTrip(sent *http.Request) (*http.Response, error) {
 	var wire bytes.Buffer
@@ -67,9 +71,10 @@ func (s Store) RoundTrip(sent *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	received.RemoteAddr = "127.0.0.1:0"
+	received.RemoteAddr = loopback.String()
+	ctx := context.WithValue(sent.Context(), http.LocalAddrContextKey, loopback)
 	w := &response{header: http.Header{}, status: http.StatusOK}
-	s.Handler.ServeHTTP(w, received.WithContext(sent.Context()))
+	s.Handler.ServeHTTP(w, received.WithContext(ctx))
 	header := http.Header{}
 	for name, values := range w.header {
 		header[http.CanonicalHeaderKey(name)] = values
