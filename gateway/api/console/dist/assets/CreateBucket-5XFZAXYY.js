@@ -1,0 +1,1 @@
+import{a}from"./chunk-SBHZRGN5.js";import"./chunk-KJZ73LQX.js";import"./chunk-XJREOFRK.js";import"./chunk-BSW7ZJHH.js";import"./chunk-U2SMQLE6.js";import"./chunk-GVP5OZUJ.js";import"./chunk-HEAERYMV.js";import"./chunk-KIGI6MPS.js";import"./chunk-6LP4BHZ7.js";import"./chunk-LXBGSFY4.js";export{a as createBucket};

@@ -1,1 +1,0 @@
-import{a}from"./chunk-6I2NFLHF.js";import"./chunk-LOVAD277.js";import"./chunk-COBUJFJH.js";import"./chunk-7U2KMG6H.js";import"./chunk-PUZEUGRB.js";import"./chunk-CVOBAMSN.js";import"./chunk-NONRL3YH.js";import"./chunk-XXGMDTT4.js";import"./chunk-XOIS3SGR.js";import"./chunk-OITLBZCP.js";export{a as createBucket};

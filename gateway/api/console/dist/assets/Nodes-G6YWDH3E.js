@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-R32R46FQ.js";import"./chunk-5U4MOYFQ.js";import"./chunk-46TJHUK4.js";import"./chunk-XRG5CIUC.js";import"./chunk-VIJ6DB57.js";import"./chunk-CQPID3VV.js";import"./chunk-CVOBAMSN.js";import"./chunk-GWDLNVDO.js";import"./chunk-NONRL3YH.js";import"./chunk-XXGMDTT4.js";import"./chunk-OITLBZCP.js";export{a as HowToGrow,b as Nodes};

@@ -1,0 +1,1 @@
+import{a,b}from"./chunk-B4GRWAVI.js";import"./chunk-5U4MOYFQ.js";import"./chunk-4PU4XG5K.js";import"./chunk-ZEVCGE2I.js";import"./chunk-UKKPUI5X.js";import"./chunk-EQST5B6J.js";import"./chunk-GVP5OZUJ.js";import"./chunk-X3ZCIETI.js";import"./chunk-HEAERYMV.js";import"./chunk-KIGI6MPS.js";import"./chunk-LXBGSFY4.js";export{a as HowToGrow,b as Nodes};

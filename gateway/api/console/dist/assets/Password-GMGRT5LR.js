@@ -1,0 +1,1 @@
+import{a,b,c}from"./chunk-QJCEUGPL.js";import"./chunk-BQYN6Q2M.js";import"./chunk-GVP5OZUJ.js";import"./chunk-533H7GAR.js";import"./chunk-X3ZCIETI.js";import"./chunk-HEAERYMV.js";import"./chunk-KIGI6MPS.js";import"./chunk-LXBGSFY4.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};

@@ -1,1 +1,0 @@
-import{a,b,c}from"./chunk-YSRAMHEL.js";import"./chunk-JT4IZIZF.js";import"./chunk-CVOBAMSN.js";import"./chunk-TQQJ34QW.js";import"./chunk-GWDLNVDO.js";import"./chunk-NONRL3YH.js";import"./chunk-XXGMDTT4.js";import"./chunk-OITLBZCP.js";export{c as PasswordCard,b as changePassword,a as useLoginProfile};

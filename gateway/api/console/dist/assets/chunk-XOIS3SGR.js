@@ -1,1 +1,0 @@
-import{W as t,Y as s}from"./chunk-OITLBZCP.js";var c=e=>s("iam/ListAccessibleBuckets","Buckets",{MaxItems:1e3},e);async function u(e,n){return(await t("iam/ListAccessibleBuckets",{Prefix:e,MaxItems:1},n)).Buckets?.find(i=>i.Name===e)}export{c as a,u as b};
