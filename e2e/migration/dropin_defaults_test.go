@@ -3,6 +3,7 @@
 package migration
 
 import (
+	"context"
 	"net/http"
 	"os/exec"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/stretchr/testify/require"
 
@@ -19,8 +21,20 @@ import (
 
 func TestImplicitMinioadminWorksOnlyLocally(t *testing.T) {
 	t.Parallel()
-	proxied := func(o *s3.Options) {
-		o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Forwarded-For", "192.0.2.7"))
+	header := func(name, value string) func(*s3.Options) {
+		return s3.WithAPIOptions(smithyhttp.SetHeaderValue(name, value))
+	}
+	local := map[string]func(*s3.Options){
+		"plain":                    func(*s3.Options) {},
+		"local page":               header("Origin", "http://localhost:3000"),
+		"name from the hosts file": withHost("minio:9000"),
+		"any address":              withHost("0.0.0.0:9000"),
+	}
+	foreign := map[string]func(*s3.Options){
+		"proxy":          header("X-Forwarded-For", "192.0.2.7"),
+		"website":        header("Origin", "https://example.com"),
+		"sandboxed page": header("Origin", "null"),
+		"rebound domain": withHost("example.com:9000"),
 	}
 	for _, isLocalOnly := range []bool{true, false} {
 		wrap := asMinIO(t, t.TempDir(), "MINIO_ROOT_USER=minioadmin", "MINIO_ROOT_PASSWORD=minioadmin")
@@ -28,15 +42,30 @@ func TestImplicitMinioadminWorksOnlyLocally(t *testing.T) {
 			wrap(cmd)
 			cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return isLocalOnly && strings.HasPrefix(v, "MINIO_ROOT_") })
 		}})
-		_, err := n.AWSAs("minioadmin", "minioadmin").ListBuckets(t.Context(), nil)
-		require.NoError(t, err)
-		_, err = n.AWSAs("minioadmin", "minioadmin", proxied).ListBuckets(t.Context(), nil)
-		if isLocalOnly {
-			require.ErrorContains(t, err, "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
-		} else {
-			require.NoError(t, err)
+		for name, option := range local {
+			_, err := n.AWSAs("minioadmin", "minioadmin", option).ListBuckets(t.Context(), nil)
+			require.NoError(t, err, name)
+		}
+		for name, option := range foreign {
+			_, err := n.AWSAs("minioadmin", "minioadmin", option).ListBuckets(t.Context(), nil)
+			if isLocalOnly {
+				require.ErrorContains(t, err, "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", name)
+			} else {
+				require.NoError(t, err, name)
+			}
 		}
 	}
+}
+
+// withHost changes the Host header of requests, but not the address to which they go.
+func withHost(host string) func(*s3.Options) {
+	set := func(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
+		in.Request.(*smithyhttp.Request).Host = host
+		return next.HandleBuild(ctx, in)
+	}
+	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
+		return stack.Build.Add(middleware.BuildMiddlewareFunc("host", set), middleware.After)
+	})
 }
 
 func TestAPublicACLPublishesNothingAsMinIO(t *testing.T) {

@@ -83,7 +83,7 @@ func newSandbox(t *testing.T) *sandbox {
 	for _, d := range []string{"bin", "home", "tmp"} {
 		require.NoError(t, os.Mkdir(filepath.Join(r.dir, d), 0o755))
 	}
-	for _, name := range []string{"minio", "mc", "curl", "docker-entrypoint.sh"} {
+	for _, name := range []string{"minikv", "minio", "mc", "curl", "docker-entrypoint.sh"} {
 		require.NoError(t, os.Symlink(binary, filepath.Join(r.dir, "bin", name)))
 	}
 	names := []string{"minio:9000", r.s3, "localhost:9000", r.s3, ":9000", r.s3, "localhost:9001", r.console, ":9001", r.console, "/usr/bin/", r.dir + "/bin/"}

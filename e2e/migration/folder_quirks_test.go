@@ -32,7 +32,6 @@ func TestTakeoverKeepsWhatOnlyMinIOAllows(t *testing.T) {
 	f.ServiceAccount("powerless", "long-secret", "svc:ci", `{"Version":"","Statement":[]}`)
 	_, err := f.Write(r.dir + "/data")
 	require.NoError(t, err)
-	require.NoError(t, os.Symlink("minio", r.dir+"/bin/minikv"))
 	env := "MINIO_ROOT_USER=ro/ot(1) MINIO_ROOT_PASSWORD=long-secret MINIKV_REST=" + rest + " MINIKV_ENDPOINT=http://" + rest
 	defer serveAsRoot(t, r.container(t.Context(), env, "exec minio server /data/disk1"), r.s3, "ro/ot(1)", "long-secret")()
 

@@ -11,7 +11,6 @@ import (
 	"io"
 	"mime/multipart"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -294,7 +293,6 @@ func TestLeadingSlashesAreDroppedAfterATakeover(t *testing.T) {
 	drives, err := f.Write(r.dir + "/data")
 	require.NoError(t, err)
 	env := "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-of-admin MINIKV_REST=" + rest + " MINIKV_ENDPOINT=http://" + rest
-	require.NoError(t, os.Symlink("minio", r.dir+"/bin/minikv"))
 	server := r.container(t.Context(), env, "exec minio server "+strings.TrimPrefix(drives[0], r.dir))
 	require.NoError(t, server.Start())
 	defer func() { _, _ = server.Process.Kill(), server.Wait() }()

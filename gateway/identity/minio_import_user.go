@@ -270,7 +270,7 @@ func (d *Draft) hasSecret(key *metapb.AccessKeyRow, secret string) (bool, error)
 
 // importKeys imports the service accounts of the source's users, and those of its root, which
 // become keys of the local root. MinIO also exports the keys of former root users, although they no
-// longer work there. importKey rejects those.
+// longer work there. importKey creates none of those, but updates the ones that it has created.
 func (i *importer) importKeys() error {
 	keys, root := map[string]minioadmin.ServiceAccount{}, i.root
 	maps.Copy(keys, i.all.Keys)
@@ -294,6 +294,7 @@ func (i *importer) importKeys() error {
 
 func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount, root string) (t Taken, err error) {
 	var owner *metapb.IdentityRow
+	ofFormerRoot := false
 	dependencyErr := i.checkImported(KindUser, []string{from.Parent})
 	if _, ofUser := i.all.Users[from.Parent]; ofUser {
 		if owner, err = d.find(users, from.Parent); err != nil {
@@ -302,7 +303,8 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 	} else if isLDAPKey(from) {
 		owner, dependencyErr, err = i.ldapKeyOwner(d, from.Parent)
 	} else if owner, err = d.self(); err == nil && from.Parent != cmp.Or(root, d.ownerName(owner)) {
-		err = fail(InvalidInput, "It belongs to %s, which is neither a user nor root.", from.Parent)
+		ofFormerRoot = true
+		dependencyErr = fail(InvalidInput, "It belongs to %s, which is neither a user nor root.", from.Parent)
 	}
 	if err != nil {
 		return t, err
@@ -345,6 +347,9 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 		_, t.Updated, err = i.compareKey(d, owner, want, from.SecretKey)
 	default:
 		t.Updated = differs
+	}
+	if ofFormerRoot && !want.Disabled {
+		t.Why = cmp.Or(t.Why, "It belongs to "+from.Parent+", which is not root's name any more, and works here as a key of root.")
 	}
 	changed := t.Made || t.Updated
 	if err != nil || !changed {

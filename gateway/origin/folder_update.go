@@ -11,9 +11,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"minikv/gateway/auth/iam"
 	"minikv/gateway/objects"
 	"minikv/gateway/origin/rows"
 	"minikv/internal/errs"
+	"minikv/internal/minio/minioadmin"
 	"minikv/internal/minio/miniofolder"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -144,11 +146,25 @@ func (u *update) updateBucket(ctx context.Context, name string) (isNew bool, err
 	if err != nil {
 		return false, err
 	}
-	b := &bucketUpdate{u, f, at}
+	exposes, err := u.hasOtherPublicPolicy(ctx, name, settings)
+	if err != nil {
+		return false, err
+	}
+	b := &bucketUpdate{u, f, at, exposes}
 	if err := f.eachPage(ctx, func(page []folderKey) error { return b.updateKeys(ctx, page) }); err != nil {
 		return false, err
 	}
 	return false, b.nameRemoved(ctx)
+}
+
+// hasOtherPublicPolicy reports whether a bucket admits visitors by a policy that MinIO's lacks.
+func (u *update) hasOtherPublicPolicy(ctx context.Context, name string, onMinIO *miniofolder.Settings) (bool, error) {
+	set, err := u.s.objects.Documents(ctx, objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(name)})
+	if err != nil || set["policy"] == nil {
+		return false, err
+	}
+	text := set["policy"].AppendXML(nil)
+	return minioadmin.AdmitsVisitors(text) && !minioadmin.IsTranslationOf(onMinIO.Policy, text), nil
 }
 
 // checkNewBucket reports whether a bucket that the store lacks is new, instead of deleted.
@@ -166,8 +182,9 @@ func (u *update) checkNewBucket(ctx context.Context, name string, settings *mini
 
 type bucketUpdate struct {
 	*update
-	f  *folderBucket
-	at stage
+	f       *folderBucket
+	at      stage
+	exposes bool // visitors may be able to read objects that are private on MinIO
 }
 
 // A conflict is the reason why a key keeps its state in the store.
@@ -179,6 +196,7 @@ const (
 	errChangedHere conflict = "it was changed, locked or deleted in minikv"
 	errNoBaseline  conflict = "minikv has no record of whether its clients have changed it"
 	errNotNewer    conflict = "MinIO has changed a lock, or removed or replaced a version that minikv keeps"
+	errWouldExpose conflict = "the bucket has a public policy that differs from MinIO's: delete it, and repeat the command"
 )
 
 func (b *bucketUpdate) updateKeys(ctx context.Context, page []folderKey) error {
@@ -277,6 +295,9 @@ func (b *bucketUpdate) importVersions(ctx context.Context, key string, versions 
 	for _, v := range slices.Backward(versions) {
 		if v.UUID != nil && b.f.row.Versioning == metapb.Versioning_UNVERSIONED {
 			return conflict("it has versions: enable versioning for the bucket, and repeat the command")
+		}
+		if b.exposes && !v.DeleteMarker {
+			return errWouldExpose
 		}
 		described, _ := rows.Describe(v)
 		q.Versions = append(q.Versions, described)

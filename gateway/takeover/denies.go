@@ -87,7 +87,7 @@ func isPolicyOf(folder *miniofolder.Deployment, bucket string, text []byte) bool
 		return false
 	}
 	s, err := folder.Settings(bucket)
-	return err == nil && minioadmin.CanonicalPolicy(minioadmin.TranslateBucketPolicy(s.Policy)) == minioadmin.CanonicalPolicy(text)
+	return err == nil && minioadmin.IsTranslationOf(s.Policy, text)
 }
 
 func (t *Takeover) replacePolicy(ctx context.Context, bucket string, old *bucketconfig.Policy, text []byte) error {

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
 	"minikv/gateway/auth/condkeys"
+	"minikv/gateway/server/request"
 )
 
 // pageURL returns the URL of the console's page as the browser sees it, with a trailing slash. It
@@ -55,17 +55,7 @@ func (c *call) client() *condkeys.Request {
 // isPlaintext reports whether the browser's requests cross a network without TLS.
 func (c *call) isPlaintext() bool {
 	page := c.pageURL()
-	return page.Scheme != "https" && !isLoopbackHost(page.Host)
-}
-
-// isLoopbackHost reports whether a host, with or without a port, names the client's own machine.
-func isLoopbackHost(host string) bool {
-	name := strings.ToLower((&url.URL{Host: host}).Hostname())
-	if name == "localhost" || strings.HasSuffix(name, ".localhost") {
-		return true
-	}
-	ip, err := netip.ParseAddr(name)
-	return err == nil && ip.Unmap().IsLoopback()
+	return page.Scheme != "https" && !request.IsLoopbackHost(page.Host)
 }
 
 // checkOrigin refuses cross-origin requests. Without TLS, browsers send no Sec-Fetch-Site header,
@@ -94,7 +84,7 @@ func (s *Server) portURL(listener net.Addr, host string) string {
 	}
 	own, port, _ := net.SplitHostPort(listener.String()) // a TCP listener's address always has a port
 	name := (&url.URL{Host: host}).Hostname()
-	if isLoopbackHost(listener.String()) && name != "localhost" {
+	if request.IsLoopbackHost(listener.String()) && name != "localhost" {
 		name = own
 	}
 	if s.cfg.TLS != nil {

@@ -66,7 +66,7 @@ func (c *call) check() error {
 	case httpserver.Spare(r.Context()):
 		c.exchange.Header().Set("Connection", "close")
 		return fail(http.StatusServiceUnavailable, "SlowDown", "The port has reached its connection limit.")
-	case c.s.cfg.Dev && !isLoopbackHost(r.Host): // protects against DNS rebinding
+	case c.s.cfg.Dev && !request.IsLoopbackHost(r.Host): // protects against DNS rebinding
 		return fail(http.StatusForbidden, "AccessDenied", "A server without authentication answers only to localhost and loopback addresses.")
 	case c.route == nil:
 		return errNotFound

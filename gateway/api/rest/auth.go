@@ -1,12 +1,11 @@
 package rest
 
 import (
-	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 
 	"minikv/gateway/auth/iam"
+	"minikv/gateway/server/request"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/sigv4"
@@ -95,24 +94,10 @@ func (c *call) checkOrigin() error {
 	if err := c.s.origin.Check(c.HTTP); err != nil {
 		return newError(http.StatusForbidden, "AccessDenied", "Cross-origin requests from browsers are refused.")
 	}
-	if c.s.cfg.Open && !loopbackName(c.HTTP.Host) {
+	if c.s.cfg.Open && !request.IsLoopbackHost(c.HTTP.Host) {
 		return newError(http.StatusForbidden, "AccessDenied", "A server without authentication answers only to localhost and loopback addresses.")
 	}
 	return nil
-}
-
-// loopbackName reports whether a Host header is localhost or a loopback address. Any other name may
-// have been pointed at this machine by a DNS rebinding attack.
-func loopbackName(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	host = strings.ToLower(strings.Trim(host, "[]"))
-	if host == "localhost" || strings.HasSuffix(host, ".localhost") {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.Unmap().IsLoopback()
 }
 
 var _ sigv4.Keys = (*iam.Directory)(nil)

@@ -95,11 +95,14 @@ func (r *Request) AuthenticateBearer(token string) (ok bool, err error) {
 
 // Admit refuses the default credentials of MinIO's images, unless the client is local.
 func (p *Pipeline) Admit(r *Request, found *credcache.Found) error {
-	if !p.Callers.IsLocalOnly(found) || r.IsLocal() {
+	if !p.Callers.IsLocalOnly(found) {
 		return nil
 	}
-	return s3.NewError(s3.CodeAccessDenied, "The default credentials work only from the server's own machine or container. "+
-		"Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD for the server.")
+	if r.IsLocal() && !r.mayComeFromWebsite() {
+		return nil
+	}
+	return s3.NewError(s3.CodeAccessDenied, "The default credentials work only from the server's own machine or container, "+
+		"and not through a proxy, a domain name or a website. Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD for the server.")
 }
 
 // setCaller records the authenticated caller in the request and in its context, so that later

@@ -2,10 +2,6 @@ package request
 
 import (
 	"errors"
-	"net"
-	"net/http"
-	"net/netip"
-	"slices"
 	"time"
 
 	"minikv/gateway/auth/condkeys"
@@ -57,24 +53,4 @@ func IdentityError(err error) error {
 		return &s3.Error{Code: s3.Code(e.Code), Status: e.Code.Status(), Message: e.Message}
 	}
 	return err
-}
-
-// OnLoopback reports whether both ends of the request's connection have loopback addresses.
-func (r *Request) OnLoopback() bool {
-	local, ok := r.HTTP.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	return ok && loopback(local.String()) && loopback(r.HTTP.RemoteAddr)
-}
-
-// forwardingHeaders are those with which a proxy describes its client.
-var forwardingHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"}
-
-// IsLocal reports whether the client is on this machine, as opposed to a proxy on it.
-func (r *Request) IsLocal() bool {
-	isSet := func(name string) bool { return r.HTTP.Header[name] != nil }
-	return r.OnLoopback() && !slices.ContainsFunc(forwardingHeaders, isSet)
-}
-
-func loopback(addr string) bool {
-	ap, err := netip.ParseAddrPort(addr)
-	return err == nil && ap.Addr().Unmap().IsLoopback()
 }

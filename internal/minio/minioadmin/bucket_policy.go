@@ -77,6 +77,19 @@ func HasNarrowedDeny(text []byte) bool {
 	})
 }
 
+// IsTranslationOf reports whether a takeover would store the bucket policy original as text.
+func IsTranslationOf(original, text []byte) bool {
+	return CanonicalPolicy(TranslateBucketPolicy(original)) == CanonicalPolicy(text)
+}
+
+// AdmitsVisitors reports whether a bucket policy may allow something to anonymous requests.
+func AdmitsVisitors(text []byte) bool {
+	return slices.ContainsFunc(statementsOf(decodePolicy(text)), func(s object) bool {
+		namesEveryone := s["NotPrincipal"] != nil || strings.Contains(canonicalJSON(s["Principal"]), "*")
+		return s["Effect"] == "Allow" && namesEveryone
+	})
+}
+
 // BucketPolicyDigest identifies the policy of a bucket, whether it is spelled as its author wrote
 // it or as MinIO stores it.
 func BucketPolicyDigest(bucket string, text []byte) string {
