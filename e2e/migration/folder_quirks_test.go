@@ -3,7 +3,6 @@
 package migration
 
 import (
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
