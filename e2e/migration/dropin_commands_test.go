@@ -20,7 +20,6 @@ import (
 func TestMinikvCommandsInMinIOContainer(t *testing.T) {
 	t.Parallel()
 	r, rest := newSandbox(t), harness.FreePort(t)
-	require.NoError(t, os.Symlink("minio", filepath.Join(r.dir, "bin", "minikv")))
 	env := "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=admin-secret MINIKV_REST=" + rest + " MINIKV_ENDPOINT=http://" + rest
 	var log syncBuffer
 	server := r.container(t.Context(), env, "exec minio server /data")
