@@ -50,7 +50,7 @@ export MINIO_PROMETHEUS_JOB_ID="minio-job"
 		command: "docker-entrypoint.sh",
 		minio:   "server /bitnami/minio/data", minioEnv: "MINIO_ROOT_USER=minio MINIO_ROOT_PASSWORD=miniosecret",
 		url: "http://localhost:9000", user: "minio", password: "miniosecret",
-		check: "fails mc alias set remote http://minio:9000 minio miniosecret",
+		check: "mc alias set remote http://minio:9000 minio miniosecret; mc ls remote 2>&1 | grep MINIO_ROOT_USER",
 	},
 	{
 		name: "GitLab chart", uid: 1000, volumes: "/export",

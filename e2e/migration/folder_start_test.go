@@ -85,22 +85,28 @@ func TestUpdatePublishesNothingThatIsPrivateOnMinIO(t *testing.T) {
 		_, err := f.Write(r.dir + "/data")
 		require.NoError(t, err)
 	}
-	for _, bucket := range []string{"closed", "open"} {
-		f.Bucket(bucket, miniofolder.Settings{Policy: []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow",
-			"Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::` + bucket + `/*"]}]}`)})
+	admit := func(bucket, network string) {
+		policy := []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": {"AWS": ["*"]},
+			"Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::` + bucket + `/*"],
+			"Condition": {"IpAddress": {"aws:SourceIp": ["` + network + `"]}}}]}`)
+		f.Bucket(bucket, miniofolder.Settings{Policy: policy})
+		require.NoError(t, os.WriteFile(filepath.Join(r.dir, bucket+".json"), policy, 0o600))
 	}
+	admit("closed", "127.0.0.0/8")
+	admit("open", "127.0.0.0/8")
 	writeAll("old", foldertest.Version{Data: []byte("public")})
 	r.serveFolder(env, "while minikv origin list | grep -q folder; do sleep 0.1; done")
 
-	f.Bucket("closed", miniofolder.Settings{})
+	admit("closed", "192.0.2.0/24")
 	later := foldertest.Version{Data: []byte("later"), Modified: time.Now().Add(time.Hour)}
 	writeAll("old", later)
 	writeAll("new", later)
 	r.serveFolder(env, `visit() { curl -f http://minio:9000/$1 || echo missing; }
 		(minikv origin update --yes || echo exit $?) | grep -z 'kept: closed/new: .*policy.*exit 8'
 		test "$(visit closed/old) $(visit closed/new) $(visit open/old) $(visit open/new)" = "public missing later later"
-		mc anonymous set none local/closed
+		mc anonymous set-json closed.json local/closed
 		minikv origin update --yes
+		test "$(visit closed/old) $(visit closed/new)" = "missing missing"
 		test "$(mc cat local/closed/old local/closed/new)" = laterlater`)
 }
 
@@ -119,8 +125,8 @@ func TestUpdateChangesTheKeysOfARootThatHasAnotherNameNow(t *testing.T) {
 	setKey("app", "second-secret")
 	setKey("added", "added-secret")
 	r.serveFolder("MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-of-admin", works+`
-		minikv origin update --yes --accept-loss changes >report
+		minikv origin update --yes --accept-loss changes | grep 'changed: access key app'
 		if works app:leaked-secret || works added:added-secret; then exit 1; fi
 		works app:second-secret
-		grep 'access key app: .* works here as a key of root' report`)
+		minikv origin update --yes | grep 'kept: access key app: .* works here as a key of root'`)
 }

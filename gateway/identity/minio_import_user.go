@@ -348,7 +348,7 @@ func (i *importer) importKey(d *Draft, id string, from minioadmin.ServiceAccount
 	default:
 		t.Updated = differs
 	}
-	if ofFormerRoot && !want.Disabled {
+	if ofFormerRoot && !want.Disabled && !t.Updated {
 		t.Why = cmp.Or(t.Why, "It belongs to "+from.Parent+", which is not root's name any more, and works here as a key of root.")
 	}
 	changed := t.Made || t.Updated

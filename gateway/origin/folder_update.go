@@ -163,7 +163,7 @@ func (u *update) hasOtherPublicPolicy(ctx context.Context, name string, onMinIO 
 	if err != nil || set["policy"] == nil {
 		return false, err
 	}
-	text := set["policy"].AppendXML(nil)
+	text := minioadmin.TranslateBucketPolicy(set["policy"].AppendXML(nil)) // It may have been set since.
 	return minioadmin.AdmitsVisitors(text) && !minioadmin.IsTranslationOf(onMinIO.Policy, text), nil
 }
 
@@ -196,7 +196,7 @@ const (
 	errChangedHere conflict = "it was changed, locked or deleted in minikv"
 	errNoBaseline  conflict = "minikv has no record of whether its clients have changed it"
 	errNotNewer    conflict = "MinIO has changed a lock, or removed or replaced a version that minikv keeps"
-	errWouldExpose conflict = "the bucket has a public policy that differs from MinIO's: delete it, and repeat the command"
+	errWouldExpose conflict = "the bucket's public policy is not MinIO's: delete that policy or set MinIO's, and repeat the command"
 )
 
 func (b *bucketUpdate) updateKeys(ctx context.Context, page []folderKey) error {
