@@ -253,27 +253,57 @@ func (s *cutSim) killDuringTheCut(args []string) {
 	}
 }
 
-// An operator can end a cut that takes too long. The result is never reported as consistent.
+// startSlowCut starts a cut that removes a number of keys, and returns once it is running. The
+// channel gets the result of the promotion.
+func (s *cutSim) startSlowCut(lateKeys int) <-chan error {
+	t := s.t
+	s.batch("key", 1)
+	s.away.AwaitInSync(t, batchBucket)
+	index := s.away.AwaitReplication(t, batchBucket, func(r ops.Replication) bool { return r.Pair.CompleteIndex > 0 }).Pair.CompleteIndex
+	s.batch("late", lateKeys)
+	s.away.AwaitInSync(t, batchBucket)
+	s.home.Node.Kill()
+	s.away.Node.FS.SetSyncTime(400 * time.Millisecond)
+	result := make(chan error, 1)
+	go func() {
+		q := &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: batchBucket, Index: index}}}
+		_, err := ops.Call(t.Context(), s.away.Admin, ops.ReplicatePromoteConsistent, q, nil)
+		result <- err
+	}()
+	s.away.AwaitReplication(t, batchBucket, func(r ops.Replication) bool { return r.Pair.Cutting })
+	return result
+}
+
+// An operator can end a cut that is stuck. The result is never reported as consistent.
 func TestACutCanBeAbandoned(t *testing.T) {
 	t.Parallel()
 	site.Simulate(t, func(t *testing.T) {
 		s := newCutSim(t, cutVariant{}, 1)
-		s.batch("key", 1)
-		s.away.AwaitInSync(t, batchBucket)
-		index := s.away.AwaitReplication(t, batchBucket, func(r ops.Replication) bool { return r.Pair.CompleteIndex > 0 }).Pair.CompleteIndex
-		s.batch("late", 1000)
-		s.away.AwaitInSync(t, batchBucket)
-		s.home.Node.Kill()
-		s.away.Node.FS.SetSyncTime(400 * time.Millisecond)
-		go func() {
-			q := &ops.PromoteConsistentRequest{Buckets: []ops.CutMoment{{Bucket: batchBucket, Index: index}}}
-			_, _ = ops.Call(t.Context(), s.away.Admin, ops.ReplicatePromoteConsistent, q, nil)
-		}()
-		s.away.AwaitReplication(t, batchBucket, func(r ops.Replication) bool { return r.Pair.Cutting })
+		result := s.startSlowCut(1000)
+		disk := s.away.Node.FS
+		disk.SetCapacity(2 << 30)
+		disk.SetNeighbor(disk.SetNeighbor(2<<30) - 8<<20)
+		require.ErrorContains(t, <-result, "--force abandons it")
 		site.RequireRefused(t, s.away, ops.ReplicatePromote, &ops.PromoteRequest{Bucket: batchBucket}, "abandon it with --force")
 		require.Contains(t, s.minikv(0, "replicate", "promote", batchBucket, "--force"), "the cut was abandoned")
 		require.Greater(t, len(s.away.Keys(t, batchBucket)), 1)
 		require.Contains(t, s.minikv(command.ExitDegraded, "replicate", "promote", batchBucket, "--consistent"), "the cut was abandoned")
+	})
+}
+
+func TestACutThatEndsFirstIsNotReportedAsAbandoned(t *testing.T) {
+	t.Parallel()
+	site.Simulate(t, func(t *testing.T) {
+		s := newCutSim(t, cutVariant{}, 1)
+		result := s.startSlowCut(1)
+		// The worker proposes the only step within a simulated second, and its two syncs take longer.
+		s.away.Node.FS.SetSyncTime(time.Second)
+		time.Sleep(1100 * time.Millisecond)
+		out := s.minikv(0, "replicate", "promote", batchBucket, "--force")
+		require.NoError(t, <-result)
+		require.Len(t, s.away.Keys(t, batchBucket), 1)
+		require.NotContains(t, out, "abandoned")
+		require.Contains(t, out, "the cut has finished")
 	})
 }
 

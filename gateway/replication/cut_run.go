@@ -127,18 +127,22 @@ func (t *site) tryCutStep(ctx context.Context) error {
 	return err
 }
 
-// abandonCut ends a running cut where it is.
-func (t *site) abandonCut(ctx context.Context) error {
+// abandonCut ends a running cut where it is. It returns false if the cut has finished first, which
+// one that still advances may do.
+func (t *site) abandonCut(ctx context.Context) (bool, error) {
 	for {
 		w, err := t.reloadWithWorker(ctx)
-		if err != nil || !object.Cutting(t.Row) {
-			return err
+		if err != nil {
+			return false, err
+		}
+		if !object.Cutting(t.Row) {
+			return w.Replication.GetCut().GetAbandoned(), nil
 		}
 		progress := proto.CloneOf(w.Replication.Cut)
 		progress.Abandoned, progress.Error = true, ""
 		err = t.proposeCutKeys(ctx, &metapb.CutKeys{After: progress.Cursor, Progress: progress, Done: true})
 		if err != nil && !errs.Is(err, errs.Conflict) && !errs.Is(err, errs.StaleIAM) {
-			return err
+			return false, err
 		}
 	}
 }
