@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
@@ -46,7 +47,7 @@ func (m *fakeStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, er
 	if q.GetHistory() != nil {
 		return &metapb.Answer{A: &metapb.Answer_History{History: &metapb.HistoryAnswer{Buckets: m.deleted}}}, nil
 	}
-	a := &metapb.RingAnswer{Keys: slices.Clone(m.rows)}
+	a := proto.CloneOf(&metapb.RingAnswer{Keys: m.rows}) // A reader may change its rows.
 	if q.GetRing().GetLimit() > 0 {
 		a.Sealed = slices.Clone(m.keys)
 	}
@@ -64,7 +65,7 @@ func (m *fakeStore) Do(_ context.Context, c *metapb.Command) (*metapb.Result, er
 			}
 		}
 	}
-	set := c.GetSetRing()
+	set := proto.CloneOf(c.GetSetRing())
 	if set == nil {
 		return new(metapb.Result), nil
 	}
