@@ -53,7 +53,11 @@ func (b *bucket) switchSites() {
 	} else if b.plan.faults[kill9] && b.stormy.Load() && b.rng.IntN(2) == 0 {
 		go b.killWhenLeaving(b.primary, ended)
 	}
-	if b.paused = b.primary.minikv("replicate", "switch", b.name, "--timeout=10s").code != 0; !b.paused {
+	result := b.primary.minikv("replicate", "switch", b.name, "--timeout=10s")
+	if strings.Contains(result.err, "would be less protected") {
+		b.failf("the sites have the same settings, but: %s", result.err)
+	}
+	if b.paused = result.code != 0; !b.paused {
 		b.count("outcome: a planned switch")
 		b.primary = b.otherSite(b.primary)
 	}

@@ -245,6 +245,10 @@ func (b *bucket) create() {
 		b.away.mustRun(append([]string{"replicate", "standby", b.name}, remoteFlags(st)...)...)
 		st.mustRun(append([]string{"replicate", "primary", b.name}, remoteFlags(b.away)...)...)
 	}
+	if b.paired && b.plan.has(minioFolder) { // A switch needs the block that the home site has by default.
+		b.away.mustSend(putXML(b.name+"?publicAccessBlock",
+			"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>"))
+	}
 	if b.plan.has(slashes) {
 		b.dropSlashes()
 	}
