@@ -442,8 +442,10 @@ func (st *site) auditPools() {
 		waited = true
 		return fmt.Errorf("%s still overlooks late replicas, and a pool is not whole: %+v", st.name, degraded)
 	})
-	if waited && len(degraded) > 0 {
-		// A replica that has not arrived in time degrades the status until it is repaired.
+	// A replica that has not arrived in time degrades the status until it is repaired. So does a lost
+	// blob that was deleted, while repair removes its missing rows one volume at a time.
+	mayBeDegraded := waited || st.excused.data
+	if mayBeDegraded && len(degraded) > 0 {
 		st.recover(false)
 		degraded = st.degradedPools()
 	}
