@@ -304,6 +304,7 @@ func TestACutThatEndsFirstIsNotReportedAsAbandoned(t *testing.T) {
 		require.Len(t, s.away.Keys(t, batchBucket), 1)
 		require.NotContains(t, out, "abandoned")
 		require.Contains(t, out, "the cut has finished")
+		require.Contains(t, s.minikv(0, "replicate", "promote", batchBucket, "--force", "--consistent"), "without an object: 1")
 	})
 }
 

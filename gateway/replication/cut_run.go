@@ -12,6 +12,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/meta/pairing"
 	"minikv/internal/object"
+	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
 
@@ -127,22 +128,26 @@ func (t *site) tryCutStep(ctx context.Context) error {
 	return err
 }
 
-// abandonCut ends a running cut where it is. It returns false if the cut has finished first, which
-// one that still advances may do.
-func (t *site) abandonCut(ctx context.Context) (bool, error) {
+// abandonCut ends a running cut where it is. A cut that still advances may finish first.
+func (t *site) abandonCut(ctx context.Context) (*ops.PairAnswer, error) {
 	for {
 		w, err := t.reloadWithWorker(ctx)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		if !object.Cutting(t.Row) {
-			return w.Replication.GetCut().GetAbandoned(), nil
+			a := t.answer()
+			a.Notes = []string{"the cut has finished meanwhile; repeat the command with --consistent for its result"}
+			if w.Replication.GetCut().GetAbandoned() {
+				a.Notes = []string{"the cut was abandoned, so only some keys have gone back"}
+			}
+			return a, nil
 		}
 		progress := proto.CloneOf(w.Replication.Cut)
 		progress.Abandoned, progress.Error = true, ""
 		err = t.proposeCutKeys(ctx, &metapb.CutKeys{After: progress.Cursor, Progress: progress, Done: true})
 		if err != nil && !errs.Is(err, errs.Conflict) && !errs.Is(err, errs.StaleIAM) {
-			return false, err
+			return nil, err
 		}
 	}
 }

@@ -534,13 +534,7 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 	}
 	switch own := t.State(); {
 	case object.Cutting(t.Row) && q.Force:
-		abandoned, err := t.abandonCut(ctx)
-		a := t.answer()
-		a.Notes = []string{"the cut has finished meanwhile; repeat the command with --consistent for its result"}
-		if abandoned {
-			a.Notes = []string{"the cut was abandoned, so only some keys have gone back"}
-		}
-		return a, err
+		return t.abandonCut(ctx)
 	case object.Cutting(t.Row):
 		return nil, invalid("the cut of the bucket %s is running; wait for it with minikv replicate promote %[1]s, or abandon it with --force", q.Bucket)
 	case pairing.Sends(own):
