@@ -185,7 +185,7 @@ var (
 		"Check its disk and file system for the error in the message. The volume retries, and the report ends when a write succeeds.")
 	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
 		"Parts of a volume's files cannot be read.",
-		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/recovery.md#repair-corrupted-data).")
+		"`minikv verify --deep --repair` finds out what they held, and is the remedy if all volumes are up. Repeat it when that is repaired, to [end the report](../guides/recovery.md#repair-corrupted-data).")
 	ProblemSpacePending = newProblem("space-pending", Degraded,
 		"A disk is full, and deleted data is about to be removed from it.", "The message says when the space is free.")
 

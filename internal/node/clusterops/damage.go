@@ -65,6 +65,22 @@ func toleranceAfterDamage(a *ops.StatusAnswer, pool uint32, volumes int) int {
 	return volumes
 }
 
+// judgeSegments reports the volumes with damaged segments. A verification ends the report only if
+// it can check every replica, so it is no remedy while a volume with shards is down.
+func judgeSegments(a *ops.StatusAnswer, r *report) {
+	const command = "minikv verify --deep --repair"
+	remedy, again := command, ""
+	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return !v.Up && v.Shards > 0 }) {
+		remedy, again = "", ", and again once the volumes that are down are back or rebuilt"
+	}
+	for _, v := range a.Volumes {
+		if v.Damaged > 0 {
+			r.addWithRemedy(ops.ProblemVolumeDamaged, remedy, "%d damaged ranges of volume %d on %s cannot be read: run %s to find out what they held%s",
+				v.Damaged, v.Number, v.Node, command, again)
+		}
+	}
+}
+
 // judgeDamage reports the replicas and pieces that reads, the scrub or a verification have found
 // missing or damaged.
 func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {

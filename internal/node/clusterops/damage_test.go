@@ -35,6 +35,25 @@ func TestDamageProblemCodesAndRemedies(t *testing.T) {
 	}
 }
 
+// A verification ends the report of damaged segments only if it can check every replica. A script
+// that ran it while a volume is down would read the whole store again and again.
+func TestDamagedSegmentsHaveNoRemedyWhileAVolumeIsDown(t *testing.T) {
+	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{
+		{Number: 1, Node: "n1", Up: true, Shards: 7, Damaged: 1}, {Number: 2, Node: "n2", Shards: 7}, {Number: 3, Node: "n2", Up: true},
+	}}
+	judge(a, &metapb.Layout{}, "")
+	require.Len(t, a.Problems, 2)
+	require.Equal(t, "minikv node replace n2", a.Problems[0].Remedy)
+	require.Empty(t, a.Problems[1].Remedy)
+	require.Contains(t, a.Problems[1].Message, "again once the volumes that are down are back or rebuilt")
+
+	a.Volumes[1].Shards = 0
+	judge(a, &metapb.Layout{}, "")
+	require.Len(t, a.Problems, 1)
+	require.Equal(t, "minikv verify --deep --repair", a.Problems[0].Remedy)
+	require.NotContains(t, a.Problems[0].Message, "again")
+}
+
 // The status shows the findings of a verification until the same check passes.
 func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
 	c, err := coordinator.Open(t.Context(), coordinator.Config{

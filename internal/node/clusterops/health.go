@@ -98,6 +98,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout, ownData string) {
 	judgeMoves(a, l, r)
 	judgeFailureDomains(a, l, r)
 	judgeConfinedShards(a, l, r)
+	judgeSegments(a, r)
 	judgeSpace(a, r)
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)
@@ -397,10 +398,6 @@ func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		}
 		if v.WriteError != "" {
 			r.add(ops.ProblemVolumeWritesFailing, "the writes of volume %d on %s keep failing: %s", v.Number, v.Node, v.WriteError)
-		}
-		if v.Damaged > 0 {
-			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read: "+
-				"run minikv verify --deep --repair to find out what they held", v.Damaged, v.Number, v.Node)
 		}
 	}
 }
