@@ -18,7 +18,7 @@ import (
 // first remedy of the status makes the cluster healthy.
 func TestRemediesRepairDamagedSegmentAndLostNode(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 1)
+	s := newStore(t, harness.StartCluster(t, 3, nil, append([]string{harness.StableLeader}, fastArgs...)...).Nodes...)
 	n := s.nodes[0]
 	s.write(t, n, 20)
 	operator.ApplyRemedies(t, n, nil)
