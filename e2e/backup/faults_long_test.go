@@ -94,7 +94,7 @@ func TestLoadContinuesAfterRestarts(t *testing.T) {
 	backUp(t, n)
 	n.Kill()
 
-	f := r.startFleet(harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1}, eagerCollection...)
+	f := r.startFleet(harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1}, append([]string{harness.StableLeader}, eagerCollection...)...)
 	nodes, gateway := slices.Concat(f.Coordinators(), f.Volumes(), f.Gateways()), f.Gateways()[0]
 	file, g := filepath.Join(t.TempDir(), "loaded"), p.holdAfter(t, firstReads, readsPack)
 	load := inBackground(t, gateway, "repo", "load", file)
