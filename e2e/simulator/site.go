@@ -261,7 +261,11 @@ func call[Q, A any](m *machine, limit time.Duration, op ops.Op[Q, A], q *Q) (*A,
 // only while no faults are injected.
 func mustCall[Q, A any](st *site, op ops.Op[Q, A], q *Q) (a *A) {
 	st.eventually(time.Minute, func() (err error) {
-		if a, err = call(st.gateway(), commandMax, op, q); err != nil {
+		m := st.gateway()
+		if m.running() == nil { // a machine without power would not even refuse the connection
+			return fmt.Errorf("%s at %s: %s is down", op.Name, st.name, m.name)
+		}
+		if a, err = call(m, commandMax, op, q); err != nil {
 			return fmt.Errorf("%s at %s: %w", op.Name, st.name, err)
 		}
 		return nil
