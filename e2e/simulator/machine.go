@@ -355,6 +355,8 @@ func (m *machine) running() *process {
 	return m.process
 }
 
+func (m *machine) runs() bool { return m.running() != nil }
+
 func (m *machine) serves() bool { return m.servesFor(0) }
 
 // servesFor reports whether the node is serving and was started at least the given time ago.

@@ -149,17 +149,20 @@ func (st *site) machineOf(node string) *machine {
 	return all[0]
 }
 
-// gateway chooses a random machine as a load balancer would, preferring machines whose node is
-// serving.
+// gateway chooses a random machine as a load balancer would. It prefers those whose node is
+// serving, and then those that run a process, because a machine without power does not even refuse
+// a connection.
 func (st *site) gateway() *machine {
 	if m := st.onlyGateway.Load(); m != nil {
 		return m
 	}
-	all := st.all()
-	if serving := filter(all, (*machine).serves); len(serving) > 0 {
-		all = serving
+	candidates := st.all()
+	for _, isBetter := range []func(*machine) bool{(*machine).runs, (*machine).serves} {
+		if better := filter(candidates, isBetter); len(better) > 0 {
+			candidates = better
+		}
 	}
-	return all[rand.N(len(all))]
+	return candidates[rand.N(len(candidates))]
 }
 
 // stop shuts all nodes down concurrently, and keeps them stopped until release is called.
@@ -262,7 +265,7 @@ func call[Q, A any](m *machine, limit time.Duration, op ops.Op[Q, A], q *Q) (*A,
 func mustCall[Q, A any](st *site, op ops.Op[Q, A], q *Q) (a *A) {
 	st.eventually(time.Minute, func() (err error) {
 		m := st.gateway()
-		if m.running() == nil { // a machine without power would not even refuse the connection
+		if !m.runs() { // no machine does, and a call might wait for its whole timeout
 			return fmt.Errorf("%s at %s: %s is down", op.Name, st.name, m.name)
 		}
 		if a, err = call(m, commandMax, op, q); err != nil {
