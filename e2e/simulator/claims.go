@@ -19,6 +19,9 @@ func (st *site) checkAdvice(a *ops.StatusAnswer) {
 		if strings.HasPrefix(p.Remedy, "minikv node remove") {
 			st.failf("a remedy presumes that a node is lost: %+v", p)
 		}
+		if strings.HasPrefix(p.Remedy, "minikv node replace") && a.Damage != nil && a.Damage.Unreadable > 0 {
+			st.failf("a remedy gives up data that cannot be read: %+v", p)
+		}
 	}
 	if a.Health != ops.Healthy || len(st.all()) < 3 {
 		return

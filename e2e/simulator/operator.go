@@ -131,6 +131,10 @@ func (st *site) followAdvice(a *ops.StatusAnswer, p ops.Problem) bool {
 			// A restored backup still lists a node that has been retired since.
 			p.Remedy = "minikv node remove " + p.Node + " --force"
 		}
+	case ops.ProblemVolumeGone.Code:
+		if command := giveUpAdvice.FindStringSubmatch(p.Message); command != nil {
+			p.Remedy = command[1]
+		}
 	case ops.ProblemNoLeader.Code:
 		st.markLostCoordinators(a)
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
@@ -249,6 +253,7 @@ func (m *machine) diskAdd(path string) []string {
 
 var (
 	lostDisksAdvice   = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
+	giveUpAdvice      = regexp.MustCompile(`To give that data up, run (minikv node replace \S+)$`)
 	pausedAdvice      = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
 	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)

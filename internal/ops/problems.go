@@ -170,7 +170,7 @@ var (
 		"A disk of a node with several disks is full.", "Free space, delete objects, or add a disk.")
 	ProblemVolumeGone = newProblem("volume-gone", Degraded,
 		"A running node no longer has a volume that still has shards, usually because it has restarted with another data directory.",
-		"Restart the node with the volume. If that is lost, the remedy, `minikv node replace`, rebuilds the shards at once.")
+		"Restart the node with the volume. If that is lost, `minikv node replace` rebuilds the shards at once; it is the remedy if all data is readable.")
 	ProblemVolumeLost = newProblem("volume-lost", Degraded,
 		"A volume was declared lost, and still has shards or the only copy of some blobs.", "The message says whether the rebuild runs, or what it needs.")
 	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
@@ -185,7 +185,7 @@ var (
 		"Check its disk and file system for the error in the message. The volume retries, and the report ends when a write succeeds.")
 	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
 		"Parts of a volume's files cannot be read.",
-		"`minikv verify --deep --repair` finds out what they held, and is the remedy if all volumes are up. Repeat it when that is repaired, to [end the report](../guides/recovery.md#repair-corrupted-data).")
+		"Run `minikv verify --deep --repair` to find out what they held. Once all volumes are up and all data is readable, it is the remedy, and [ends the report](../guides/recovery.md#repair-corrupted-data).")
 	ProblemSpacePending = newProblem("space-pending", Degraded,
 		"A disk is full, and deleted data is about to be removed from it.", "The message says when the space is free.")
 
@@ -238,7 +238,7 @@ var (
 			"that it still names, and the soft-deleted ones with `minikv undo purge BUCKET/KEY --exact --yes`.")
 	ProblemDataUnreadable = newProblem("data-unreadable", Unavailable,
 		"Some blobs have too few intact replicas or pieces on their reachable volumes, but other volumes may have them.",
-		"Start the volumes that are down. If none is, the remedy is `minikv repair`.")
+		"Start the volumes that are down. If none is, the remedy is `minikv repair`, or `minikv node add` if a removed volume runs.")
 	ProblemDataLost = newProblem("data-lost", Unavailable,
 		"Some blobs have too few intact replicas or pieces, and repair has found no others.",
 		"`minikv verify --deep` names the objects. Upload them again or delete them, with their versions and snapshots. "+

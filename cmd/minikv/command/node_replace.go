@@ -61,12 +61,23 @@ func awaitNode(ctx context.Context, cl *client.Client, node string) (*ops.Status
 		case !slices.ContainsFunc(st.Nodes, func(n ops.StatusNode) bool { return n.Node == node }):
 			return nil, errs.E("", errs.Invalid, "the cluster has no node %q: see minikv node list", node)
 		default:
-			return nil, errs.E("", errs.Conflict, "node %s is not running: first start its old command on an empty disk", printable(node))
+			return nil, notJoinedError(st, node)
 		}
 		if err := throttle.Sleep(ctx, waitEvery); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// notJoinedError says why a known node cannot be replaced yet.
+func notJoinedError(st *ops.StatusAnswer, node string) error {
+	for _, d := range st.Disks {
+		if d.Node == node && d.Health == ops.DiskUp && d.State == "removed" {
+			return errs.E("", errs.Conflict, "node %s runs with volume %d, which was removed and may still have data: "+
+				"to use it again, run minikv node add '#%[2]d'", printable(node), d.Number)
+		}
+	}
+	return errs.E("", errs.Conflict, "node %s is not running: first start its old command on an empty disk", printable(node))
 }
 
 func hasJoined(st *ops.StatusAnswer, node string) bool {

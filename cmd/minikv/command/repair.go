@@ -158,10 +158,13 @@ func (j *jobPrinter) printVerifyResult(a *ops.VerifyAnswer, read *contentsResult
 	if read != nil {
 		a.Contents = read.answer
 	}
-	// The first finding that applies sets the verdict and the exit code. Only lost or corrupt object
-	// data counts as unavailable, so it comes first.
+	// The first finding that applies sets the verdict and the exit code. Only object data that cannot
+	// be read counts as unavailable, so it comes first.
+	hasBadData := a.Lost+a.Dangling+a.WrongSums > 0
 	switch {
-	case a.Lost+a.Dangling+a.WrongSums > 0 || read.hasErrors():
+	case !hasBadData && a.Unchecked > 0 && read.hasErrors() && read.answer.Wrong == 0:
+		verdict, err = "some objects cannot be read, but the replicas that were not checked may be intact", healthError{ops.Unavailable}
+	case hasBadData || read.hasErrors():
 		verdict, err = "object data is lost or corrupt", healthError{ops.Unavailable}
 	case a.Bad > 0 && a.Repaired:
 		verdict = "replicas were missing or damaged, and have been repaired"

@@ -65,18 +65,24 @@ func toleranceAfterDamage(a *ops.StatusAnswer, pool uint32, volumes int) int {
 	return volumes
 }
 
+// hasUnreadableData reports whether some blobs have too few intact replicas or pieces on the
+// volumes that are up.
+func hasUnreadableData(a *ops.StatusAnswer) bool { return a.Damage != nil && a.Damage.Unreadable > 0 }
+
 // judgeSegments reports the volumes with damaged segments. A verification ends the report only if
-// it can check every replica, so it is no remedy while a volume with shards is down.
+// it can check every replica and finds no loss, so it is no remedy until then.
 func judgeSegments(a *ops.StatusAnswer, r *report) {
 	const command = "minikv verify --deep --repair"
 	remedy, again := command, ""
 	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return !v.Up && v.Shards > 0 }) {
 		remedy, again = "", ", and again once the volumes that are down are back or rebuilt"
+	} else if hasUnreadableData(a) {
+		remedy, again = "", ", and again once every object can be read"
 	}
 	for _, v := range a.Volumes {
 		if v.Damaged > 0 {
-			r.addWithRemedy(ops.ProblemVolumeDamaged, remedy, "%d damaged ranges of volume %d on %s cannot be read: run %s to find out what they held%s",
-				v.Damaged, v.Number, v.Node, command, again)
+			r.addWithRemedy(ops.ProblemVolumeDamaged, remedy, "%s of volume %d on %s cannot be read: run %s to find out which data is affected%s",
+				ops.CountText(v.Damaged, "damaged range"), v.Number, v.Node, command, again)
 		}
 	}
 }
@@ -144,7 +150,7 @@ func blobsText(d *ops.StatusDamage, count uint64) string {
 }
 
 // judgeUnreadable reports blobs with too few intact replicas or pieces. It calls them lost only if
-// repair has failed and no unreachable volume may still have them.
+// repair has failed, and no unreachable or removed volume may still have them.
 func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	blobs := blobsText(a.Damage, a.Damage.Unreadable)
 	mayReturn := func(row *metapb.VolumeRow) bool {
@@ -152,7 +158,12 @@ func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Number == row.Number && !v.Up })
 	}
 	returned := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Up && lastCopies(a.Rebalance, v.Number) > 0 })
+	removed := removedButRunning(a)
 	switch {
+	case removed != nil && a.Damage.RepairFailed && !a.Searching: // repair does not read a removed volume
+		remedy := addCommand(a, removed.Number)
+		r.addWithRemedy(ops.ProblemDataUnreadable, remedy, "%s cannot be read, but the removed volume %d on %s is running and may have the data: "+
+			"run %s, and give repair a minute to search it", blobs, removed.Number, removed.Node, remedy)
 	case slices.ContainsFunc(l.GetVolumes(), mayReturn):
 		r.add(ops.ProblemDataUnreadable, "%s cannot be read or repaired from the reachable volumes: bring the other volumes back", blobs)
 	case !a.Damage.RepairFailed || a.Searching:

@@ -54,6 +54,24 @@ func TestDamagedSegmentsHaveNoRemedyWhileAVolumeIsDown(t *testing.T) {
 	require.NotContains(t, a.Problems[0].Message, "again")
 }
 
+// Repair does not read a removed volume, so its failure does not show that the data is lost.
+func TestDataIsNotLostWhileARemovedVolumeRuns(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Damage: &ops.StatusDamage{Unreadable: 3, RepairFailed: true},
+		Volumes: []ops.StatusVolume{{Number: 1, Node: "n1", Up: true, Shards: 7, Damaged: 1}},
+		Disks:   []ops.Disk{{Number: 2, Node: "n2", Health: ops.DiskUp, State: "removed"}},
+	}
+	judge(a, &metapb.Layout{}, "")
+	require.Len(t, a.Problems, 2)
+	require.Empty(t, a.Problems[0].Remedy, "a verification cannot end the report of the segment")
+	require.Equal(t, ops.ProblemDataUnreadable.Code, a.Problems[1].Code)
+	require.Equal(t, "minikv node add 2", a.Problems[1].Remedy)
+
+	a.Disks[0].Health = ops.DiskUnreachable
+	judge(a, &metapb.Layout{}, "")
+	require.Equal(t, ops.ProblemDataLost.Code, a.Problems[1].Code)
+}
+
 // The status shows the findings of a verification until the same check passes.
 func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
 	c, err := coordinator.Open(t.Context(), coordinator.Config{

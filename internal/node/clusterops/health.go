@@ -372,8 +372,13 @@ func judgeGone(a *ops.StatusAnswer, v *ops.StatusVolume, next uint32, canGiveUp 
 	if hasSeveralDisks(a.Disks, v.Node) {
 		why = "no longer has its disk"
 	}
-	remedy, advice := "", "Bring it back: other volumes cannot replace it"
-	if canGiveUp {
+	var remedy, advice string
+	switch {
+	case !canGiveUp:
+		advice = "Bring it back: other volumes cannot replace it"
+	case hasUnreadableData(a): // only a person may decide to lose it
+		advice = "Bring it back: it may have the data that cannot be read. To give that data up, run " + replaceCommand(v.Node)
+	default:
 		remedy = replaceCommand(v.Node)
 		advice = "To rebuild its data from the other volumes now, run " + remedy
 	}

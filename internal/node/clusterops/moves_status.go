@@ -72,6 +72,36 @@ func declaredLost(l *metapb.Layout, volume uint32) bool {
 	return slices.ContainsFunc(l.GetVolumes(), func(v *metapb.VolumeRow) bool { return v.Number == volume && meta.DeclaredLost(v) })
 }
 
+// removedButRunning returns a working disk whose volume was removed, or nil. The status does not
+// list that volume once it has no shards.
+func removedButRunning(a *ops.StatusAnswer) *ops.Disk {
+	for i, d := range a.Disks {
+		if d.Health == ops.DiskUp && d.State == meta.VolumeStateText(meta.VolumeRemoved) {
+			return &a.Disks[i]
+		}
+	}
+	return nil
+}
+
+// returnedVolume returns a running volume that was removed, or was declared lost and still has
+// shards. The number is 0 if there is none.
+func returnedVolume(a *ops.StatusAnswer, l *metapb.Layout) (number uint32, node string) {
+	for _, v := range a.Volumes {
+		if v.Up && v.Shards > 0 && declaredLost(l, v.Number) {
+			return v.Number, v.Node
+		}
+	}
+	if d := removedButRunning(a); d != nil {
+		return d.Number, d.Node
+	}
+	return 0, ""
+}
+
+// addCommand returns the command that uses a removed or lost volume again.
+func addCommand(a *ops.StatusAnswer, volume uint32) string {
+	return "minikv node add " + volumeArgument(a, volume)
+}
+
 // removeCommand returns the command that removes one volume.
 func removeCommand(a *ops.StatusAnswer, volume uint32) string {
 	return "minikv node remove " + volumeArgument(a, volume)
@@ -112,7 +142,7 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		r.addWithRemedy(ops.ProblemRebuildPaused, resumeRemedy, "%d shard moves would restore redundancy, but %s",
 			moves.Rebuilds, movesObstacle(moves))
 	}
-	returned := func(v ops.StatusVolume) bool { return v.Up && v.Shards > 0 && declaredLost(l, v.Number) }
+	returned, node := returnedVolume(a, l)
 	for _, b := range moves.Blocks {
 		if b.Rebuilds == 0 || b.Cause == rebalance.CauseMeasuring {
 			continue
@@ -121,9 +151,9 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		// The block becomes a problem, so a note with the same text would repeat it.
 		text := rebalance.Block{Cause: rebalance.Cause{Detail: b.Detail}, Moves: b.Moves}.String()
 		a.Notes = slices.DeleteFunc(a.Notes, func(note string) bool { return note == text })
-		if i := slices.IndexFunc(a.Volumes, returned); i >= 0 && b.Cause == rebalance.CauseNoTarget {
-			remedy = "minikv node add " + volumeArgument(a, a.Volumes[i].Number)
-			text += fmt.Sprintf(". Volume %d on %s was removed or declared lost, but is running: to use it again, run %s", a.Volumes[i].Number, a.Volumes[i].Node, remedy)
+		if returned != 0 && b.Cause == rebalance.CauseNoTarget {
+			remedy = addCommand(a, returned)
+			text += fmt.Sprintf(". Volume %d on %s was removed or declared lost, but is running: to use it again, run %s", returned, node, remedy)
 		}
 		r.addWithRemedy(ops.ProblemRebuildBlocked, remedy, "%s", text)
 	}
@@ -137,7 +167,7 @@ func judgeReturnedVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	}
 	for _, v := range a.Volumes {
 		if v.Up && v.Shards > 0 && declaredLost(l, v.Number) {
-			remedy := "minikv node add " + volumeArgument(a, v.Number)
+			remedy := addCommand(a, v.Number)
 			r.addWithRemedy(ops.ProblemVolumeLost, remedy, "volume %d on %s was declared lost, but is running, and no other volume can take "+
 				"its %d shards: add a disk or a node, or use it again with %s", v.Number, v.Node, v.Shards, remedy)
 		}
