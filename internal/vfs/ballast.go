@@ -4,21 +4,22 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
+	"sync/atomic"
 )
 
 // Ballast is a file that only occupies disk space, so that its owner can release that space when
-// the disk is full. It is not safe for concurrent use.
+// the disk is full. Only Size is safe for concurrent use.
 type Ballast struct {
 	fs   FS
 	name string
-	size int64
+	size atomic.Int64
 }
 
 // OpenBallast returns the ballast with the given file name, which need not exist.
 func OpenBallast(fs FS, name string) *Ballast {
 	b := &Ballast{fs: fs, name: name}
 	if info, err := fs.Stat(name); err == nil {
-		b.size = occupied(info)
+		b.size.Store(occupied(info))
 	}
 	return b
 }
@@ -27,26 +28,26 @@ func OpenBallast(fs FS, name string) *Ballast {
 func occupied(info FileInfo) int64 { return min(info.Size(), Allocated(info)) }
 
 // Size returns the number of bytes that Release frees.
-func (b *Ballast) Size() int64 { return b.size }
+func (b *Ballast) Size() int64 { return b.size.Load() }
 
 // Resize makes the file occupy size bytes. A ballast that cannot grow keeps the space that it has.
 func (b *Ballast) Resize(size int64) error {
-	if size == b.size {
+	if size == b.Size() {
 		return nil
 	}
-	if size < b.size || b.size == 0 {
+	if size < b.Size() || b.Size() == 0 {
 		if err := b.Release(); err != nil {
 			return err
 		}
 	}
-	isNew := b.size == 0
+	isNew := b.Size() == 0
 	if err := b.grow(size); err != nil {
 		if isNew {
 			return errors.Join(err, b.Release())
 		}
 		return err
 	}
-	b.size = size
+	b.size.Store(size)
 	if isNew {
 		return SyncDir(b.fs, b.fs.PathDir(b.name))
 	}
@@ -70,7 +71,7 @@ func (b *Ballast) Release() error {
 	if err := b.fs.Remove(b.name); err != nil && !IsNotExist(err) {
 		return err
 	}
-	b.size = 0
+	b.size.Store(0)
 	return nil
 }
 

@@ -17,13 +17,14 @@ import (
 )
 
 type fakeSurroundings struct {
-	freeing   atomic.Int64
-	elsewhere atomic.Bool
+	missingBallast atomic.Int64
+	freeing        atomic.Int64
+	elsewhere      atomic.Bool
 }
 
 func (s *fakeSurroundings) Freeing() int64        { return s.freeing.Load() }
 func (s *fakeSurroundings) RoomElsewhere() bool   { return s.elsewhere.Load() }
-func (s *fakeSurroundings) MissingBallast() int64 { return 0 }
+func (s *fakeSurroundings) MissingBallast() int64 { return s.missingBallast.Load() }
 
 func (s *fakeSurroundings) Reserve(int64) int64 { return 0 }
 

@@ -109,8 +109,8 @@ func (f *freeingCheck) awaitedBytes() int64 {
 	return 0
 }
 
-// measureLevel returns the free space plus all that the logs have allocated, a sum that their
-// writes do not change. ok is false if it is unknown. The caller must hold freeing.mu.
+// measureLevel returns the free space plus the ballasts and all that the logs have allocated, a sum
+// that their writes do not change. ok is false if it is unknown. The caller must hold freeing.mu.
 func (st *Store) measureLevel() (level int64, ok bool) {
 	f := &st.freeing
 	free, ok := st.unusedBytes()
@@ -118,7 +118,12 @@ func (st *Store) measureLevel() (level int64, ok bool) {
 		return 0, false
 	}
 	f.varies = f.varies || free != f.firstFree
-	return free + st.counters.allocated.Load(), f.varies
+	// On a full disk, the ballasts take freed space as soon as it appears.
+	ballasts := st.disk.ballast.Size()
+	if st.o.Space != nil {
+		ballasts -= st.o.Space.MissingBallast()
+	}
+	return free + ballasts + st.counters.allocated.Load(), f.varies
 }
 
 // unusedBytes returns the free space including the part that only root may use, which is the first

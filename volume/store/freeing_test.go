@@ -224,6 +224,39 @@ func TestOwnWritesDoNotHideFreeing(t *testing.T) {
 	})
 }
 
+// A coordinator on a full disk takes freed space for its ballast as soon as it sees it.
+func TestCoordinatorsBallastDoesNotHideFreeing(t *testing.T) {
+	runFreeingTest(t, false, func(t *testing.T, v *freeingTest) {
+		const ballast = 16 * mib
+		v.leader.missingBallast.Store(ballast)
+		v.fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+			if op.Kind == vfs.OpRemove && strings.HasSuffix(op.Path, ".seg") {
+				v.mem.SetNeighbor(ballast - v.leader.missingBallast.Add(-2*mib))
+			}
+			return vfs.Fault{}
+		}})
+		v.thinOut(0, freeingBlobs/4)
+		v.pass(10 * time.Second)
+		require.Less(t, v.leader.missingBallast.Load(), int64(ballast))
+		v.requireCompacted()
+	})
+}
+
+func TestOwnBallastDoesNotHideFreeing(t *testing.T) {
+	runFreeingTest(t, false, func(t *testing.T, v *freeingTest) {
+		level := func() int64 {
+			v.freeing.mu.Lock()
+			defer v.freeing.mu.Unlock()
+			bytes, _ := v.measureLevel()
+			return bytes
+		}
+		before := level()
+		require.Positive(t, v.disk.ballast.Size())
+		require.NoError(t, v.disk.ballast.Release())
+		require.Equal(t, before, level())
+	})
+}
+
 func TestNeighborThatWritesCausesNoPause(t *testing.T) {
 	runFreeingTest(t, false, func(t *testing.T, v *freeingTest) {
 		const step = 8
