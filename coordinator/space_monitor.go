@@ -33,10 +33,10 @@ const (
 // refused before they are proposed (I11). It also maintains the ballast file, and deletes it when
 // space is short, so that deletes and Raft keep working.
 type spaceMonitor struct {
-	cfg            *Config
-	metadata       atomic.Int64 // the size of the metadata in bytes, or 0 if it is unknown
-	missingBallast atomic.Int64
-	lastRoom       atomic.Int64
+	cfg           *Config
+	metadata      atomic.Int64 // the size of the metadata in bytes, or 0 if it is unknown
+	wantedBallast atomic.Int64 // the size that the ballast should have while space is short, or 0
+	lastRoom      atomic.Int64
 
 	mu            sync.Mutex // guards the following fields
 	checked       time.Time
@@ -163,7 +163,9 @@ func (c *Coordinator) Room() int64 { return c.space.lastRoom.Load() }
 func (c *Coordinator) Reserve(total uint64) uint64 { return c.space.minFree(total) }
 
 // MissingBallast returns the bytes that the coordinator's ballast will take once they are free.
-func (c *Coordinator) MissingBallast() int64 { return c.space.missingBallast.Load() }
+func (c *Coordinator) MissingBallast() int64 {
+	return max(0, c.space.wantedBallast.Load()-c.space.ballast.Size())
+}
 
 // SnapshotRoom describes the room for a Raft snapshot from the leader. It returns nil if the size
 // of the disk is unknown, and while a snapshot is arriving in that room.
@@ -205,7 +207,7 @@ func (s *spaceMonitor) checkLocked() {
 		s.lacking = 0
 		s.allowanceUsed = 0
 		s.deletesAdded = 0
-		s.missingBallast.Store(0)
+		s.wantedBallast.Store(0)
 		return
 	}
 	s.lacking = uint64(max(s.last.Lacking(), 1))
@@ -218,8 +220,9 @@ func (s *spaceMonitor) checkLocked() {
 		s.cfg.Log.Error("the coordinator's disk is almost full; writes are refused", zap.Stringer("cause", s.last))
 	}
 	s.short = true
+	s.wantedBallast.Store(size)
 	s.releaseBallast(size, atStart)
-	s.missingBallast.Store(max(0, s.ballastSize(total)-s.ballast.Size()))
+	s.wantedBallast.Store(s.ballastSize(total))
 }
 
 // quotaIsUsedUp reports whether a quota keeps the ballast and a part of the reserve from being

@@ -18,6 +18,7 @@ import (
 type monitoredDisk struct {
 	*spaceMonitor
 	mem    *vfs.Mem
+	fs     *vfs.Inject
 	logs   *observer.ObservedLogs
 	trials int
 }
@@ -26,7 +27,7 @@ func newMonitoredDisk(t *testing.T) *monitoredDisk {
 	d := &monitoredDisk{mem: vfs.NewMem()}
 	d.mem.SetCapacity(1 << 30)
 	require.NoError(t, d.mem.MkdirAll("/c", 0o700))
-	fs := vfs.NewInject(d.mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+	d.fs = vfs.NewInject(d.mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
 		if op.Kind == vfs.OpPreallocate && strings.HasSuffix(op.Path, quotaTrialName) {
 			d.trials++
 		}
@@ -34,7 +35,7 @@ func newMonitoredDisk(t *testing.T) *monitoredDisk {
 	}})
 	core, logs := observer.New(zap.InfoLevel)
 	cfg := &Config{
-		FS: fs, Dir: "/c", Log: zap.New(core), Clock: upkeep.RealClock{},
+		FS: d.fs, Dir: "/c", Log: zap.New(core), Clock: upkeep.RealClock{},
 		BallastBytes: 3 << 20, MinFree: func(uint64) uint64 { return 8 << 20 },
 	}
 	cfg.Space = cfg.diskSpace
@@ -54,6 +55,25 @@ func TestDiskIsCheckedMoreOftenNearTheReserve(t *testing.T) {
 		d.mem.SetNeighbor(1 << 30)
 		time.Sleep(spaceEveryNearReserve)
 		require.True(t, d.disk().Short)
+	})
+}
+
+// A volume on the same disk would otherwise take the released ballast for space that it has freed.
+func TestBallastIsMissingAsSoonAsItIsReleased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newMonitoredDisk(t)
+		c := &Coordinator{space: d.spaceMonitor}
+		var missing []int64
+		d.fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+			if op.Kind == vfs.OpPreallocate {
+				missing = append(missing, c.MissingBallast())
+			}
+			return vfs.Fault{}
+		}})
+		d.mem.SetNeighbor(1<<30 - 8<<20)
+		require.True(t, d.isShort())
+		require.Equal(t, []int64{3 << 20}, missing)
+		require.EqualValues(t, 2<<20, c.MissingBallast(), "a third is created again")
 	})
 }
 
