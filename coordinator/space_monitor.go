@@ -34,6 +34,7 @@ const (
 // space is short, so that deletes and Raft keep working.
 type spaceMonitor struct {
 	cfg           *Config
+	ballast       *vfs.Ballast // changed only under mu
 	metadata      atomic.Int64 // the size of the metadata in bytes, or 0 if it is unknown
 	wantedBallast atomic.Int64 // the size that the ballast should have while space is short, or 0
 	lastRoom      atomic.Int64
@@ -43,7 +44,6 @@ type spaceMonitor struct {
 	short         bool
 	lacking       uint64 // bytes that must be freed before writes are accepted again, or 0
 	last          space.Shortfall
-	ballast       *vfs.Ballast
 	allowanceUsed int   // bytes that metered commands have added since space became short
 	deletesAdded  int64 // the same for deletes
 
