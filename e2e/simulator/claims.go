@@ -93,11 +93,15 @@ func survivesLossOf(a *ops.StatusAnswer, lost []*machine) bool {
 }
 
 // requireReads requires that the home site serves all objects of the first bucket again, without
-// any help from the operator.
+// any help from the operator. The status must show the same for the shards that have none of them.
 func (s *sim) requireReads(after string) {
+	isLostShard := func(p ops.Problem) bool { return p.Code == ops.ProblemShardsUnreadable.Code }
 	s.eventually(2*time.Minute, func() error {
 		if err := s.readObjects(); err != nil {
 			return fmt.Errorf("objects are unreadable after %s: %w", after, err)
+		}
+		if a := mustCall(s.home, ops.Status, nil); slices.ContainsFunc(a.Problems, isLostShard) {
+			return fmt.Errorf("shards are unreadable after %s: %q", after, a.Reasons)
 		}
 		return nil
 	})
