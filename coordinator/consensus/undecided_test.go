@@ -132,8 +132,9 @@ func TestOverlappingEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 			})
 			time.Sleep(10 * time.Millisecond)
 		}
-		wg.Wait()
+		// Count before the proposals end, because the next leader may have replaced them by then.
 		require.Equal(t, committed+20, old.Status().LastIndex)
+		wg.Wait()
 
 		next := g.leader(t)
 		createBucket(t, next, "by-the-next-leader")
