@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
 import { drop } from "./harness/files";
-import { button, dialog, grid, keysOf, objectsRoute, putAll, row, rowAction, tray } from "./harness/objects";
+import { button, dialog, grid, keysOf, objectsRoute, putAll, row, rowAction, tray, undo } from "./harness/objects";
 import type { Store } from "./harness/store";
 import { expect, fullTest, replaceText, signIn, test } from "./harness/test";
 
@@ -48,7 +48,7 @@ fullTest("the files of a folder move to its subfolder, and a file is copied besi
   await expect(dialog(page)).toContainText("What is already in in/old/ stays");
   await submit(page);
   await expect.poll(() => keysOf(store, "photos")).toEqual(["in/old/a", "in/old/a2", "in/old/b", "in/old/c"]);
-  await button(page, "Undo").last().click();
+  await undo(page, "Moved 3 objects");
   await expect.poll(() => keysOf(store, "photos")).toEqual(["in/a", "in/a2", "in/b", "in/old/c"]);
 });
 

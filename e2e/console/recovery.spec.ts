@@ -17,6 +17,7 @@ import {
   row,
   rowAction,
   toast,
+  undo,
   userWith,
   zipNames,
 } from "./harness/objects";
@@ -25,10 +26,6 @@ import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 const shop = (store: Store, query = {}) => store.first.consoleURL + objectsRoute("shop", query);
 const groups = (page: Page) => page.getByRole("region", { name: "Recent changes" }).getByRole("listitem");
-
-async function undo(page: Page, message: string): Promise<void> {
-  await button(page.locator(".toast", { hasText: message }), "Undo").click();
-}
 
 test("the timeline opens the moment before a group, and reverts only that group", async ({ page, store }) => {
   await createBucket(store, "shop");

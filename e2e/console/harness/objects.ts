@@ -17,6 +17,11 @@ export function objectsRoute(bucket: string, query: Record<string, string> = {})
     .join("&")}`;
 }
 
+/** Waits for the toast with this message, and clicks its Undo. */
+export async function undo(page: Page, message: string): Promise<void> {
+  await button(page.locator(".toast", { hasText: message }), "Undo").click();
+}
+
 /** Opens a menu and chooses an item. */
 export async function choose(menu: Locator, item: string): Promise<void> {
   await menu.click();
